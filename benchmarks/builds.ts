@@ -114,14 +114,14 @@ for (const build of builds) {
   if (!existsSync(join(build, 'dist')))
     throw new Error(`${build} has no dist: run "npm run build" there first`)
 }
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-builds-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-builds-'))
 const kafkats = join(before, 'bin/run.js')
-const inputs = new Inputs({ dir: folder, rows: Number(values.rows), kafkats })
-const kafka = new Kafka(join(folder, 'kafka'), inputs)
+const inputs = new Inputs({ dir, rows: Number(values.rows), kafkats })
+const kafka = new Kafka(join(dir, 'kafka'), inputs)
 let slower = 0
 try {
-  const partition = makePartition(join(folder, 'bench-0'), Number(parseSize(values.size)))
-  const copy = join(folder, 'copy-0')
+  const partition = makePartition(join(dir, 'bench-0'), Number(parseSize(values.size)))
+  const copy = join(dir, 'copy-0')
   const only = values.only?.split(',')
   console.log(
     `${'row'.padEnd(16)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
@@ -131,7 +131,7 @@ try {
   const commands = ending.map(({ id, args, stdin }) => ({
     name: id,
     stdin: () => stdin?.(inputs),
-    args: () => args({ inputs, kafka, output: emptied(join(folder, 'output')) }),
+    args: () => args({ inputs, kafka, output: emptied(join(dir, 'output')) }),
   }))
   for (const row of [...rowsFor(partition, copy, values.size), ...commands]) {
     if (only?.includes(row.name) === false) continue
@@ -155,6 +155,6 @@ try {
   }
 } finally {
   await kafka.stop()
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }
 process.exitCode = slower > 0 ? 1 : 0

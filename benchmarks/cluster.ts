@@ -10,7 +10,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ObservedMetadata, partitionsOf } from '../src/server/cluster-broker/metadata.ts'
+import { ObservedMetadata, partitionStatesOf } from '../src/server/cluster-broker/metadata.ts'
 import { electPreferred, reassign } from '../test/interop/cluster/admin.ts'
 import { KafkaCluster } from '../test/support/kafka/cluster.ts'
 import { Member } from '../test/support/kafka/member.ts'
@@ -32,10 +32,10 @@ const JAVA = ['-Xmx1G', '-Xms1G', '-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMill
 
 const [gib = 2, rounds = 3] = process.argv.slice(2).map(Number)
 const bytes = gib * 2 ** 30
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-bench-cluster-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-bench-cluster-'))
 const before = loadavg()[0] ?? 0
-const cluster = await KafkaCluster.start(folder, { java: JAVA })
-const member = await Member.start(cluster, KAFKATS, join(folder, String(KAFKATS)))
+const cluster = await KafkaCluster.start(dir, { java: JAVA })
+const member = await Member.start(cluster, KAFKATS, join(dir, String(KAFKATS)))
 const tools = new KafkaTools(await classPath())
 const clients = await KafkaOracle.start('KafkaClients')
 const metadata = await ObservedMetadata.open({
@@ -56,7 +56,7 @@ const cpuOf = (id: number): number =>
 /** Until exactly these replicas are in sync, and the first one leads. */
 async function inSync(topic: string, replicas: readonly number[]): Promise<void> {
   const isReached = (): boolean => {
-    const [state] = partitionsOf(metadata.now, topic)
+    const [state] = partitionStatesOf(metadata.now, topic)
     const isr = [...(state?.isr ?? [])].sort()
     return state?.leader === replicas[0] && isr.join() === [...replicas].sort().join()
   }
@@ -128,7 +128,7 @@ async function measureFailovers(): Promise<void> {
       await send(topic)
       add(`${name}, s without a leader`, (performance.now() - from) / 1000)
       await processOf(leader).start()
-      while (partitionsOf(metadata.now, topic)[0]?.isr.length !== 2) await sleep(50)
+      while (partitionStatesOf(metadata.now, topic)[0]?.isr.length !== 2) await sleep(50)
       await electPreferred(cluster.bootstrap)
     }
   }
@@ -142,7 +142,7 @@ try {
   await clients.close()
   await member.kill()
   await cluster.kill()
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }
 console.log(`partitions of ${gib} GiB; load average ${before} before, ${loadavg()[0]} after`)
 for (const [name, values] of figures) {

@@ -72,13 +72,13 @@ async function found(stream: Readable, pattern: RegExp): Promise<string> {
   throw new Error(`no line matches ${String(pattern)}`)
 }
 
-async function readFrom(port: number, folder: string): Promise<void> {
-  const [, topic = '', partition] = /^(.*)-(\d+)$/.exec(folder) ?? []
+async function readFrom(port: number, dir: string): Promise<void> {
+  const [, topic = '', partition] = /^(.*)-(\d+)$/.exec(dir) ?? []
   const client = await AttackClient.connect(port)
   const answer = await client.call(FETCH, 12, fetchOf(topic, [Number(partition)]))
   client.socket.destroy()
   const records = answer?.responses[0]?.partitions[0]?.records
-  assert(records instanceof Uint8Array && records.length > 0, `no records of ${folder}`)
+  assert(records instanceof Uint8Array && records.length > 0, `no records of ${dir}`)
 }
 
 /** One start and its end, as {@link COLUMNS} name the values. */
@@ -112,12 +112,12 @@ async function measure(build: string, root: string): Promise<readonly number[]> 
   ]
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-large-root-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-large-root-'))
 try {
-  const first = values.root ?? join(folder, 'root')
+  const first = values.root ?? join(dir, 'root')
   if (values.root === undefined) await makeRoot(first)
   const roots = builds.map((build, i) => {
-    const root = join(folder, `root-${i}`)
+    const root = join(dir, `root-${i}`)
     cpSync(first, root, { recursive: true, preserveTimestamps: true })
     return { build: resolve(build), root, runs: [] as (readonly number[])[] }
   })
@@ -137,5 +137,5 @@ try {
     console.log(`| ${build} | ${cells.join(' | ')} |`)
   }
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }

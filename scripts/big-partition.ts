@@ -58,23 +58,23 @@ async function run(argv: readonly string[]): Promise<boolean> {
 
 const size = Number(process.argv[2] ?? 10) * GIB
 const recordSize = Number(process.argv[3] ?? 1024)
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-big-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-big-'))
 try {
-  const { bavail, bsize } = statfsSync(folder)
+  const { bavail, bsize } = statfsSync(dir)
   if (!existsSync(fileURLToPath(new URL('../dist', import.meta.url)))) {
     throw new Error('there is no dist/: run "npm run build" first')
   }
-  if (bavail * bsize < size * 1.1) throw new Error(`${folder} has no room for ${size} bytes`)
-  const partition = join(folder, 'big-0')
+  if (bavail * bsize < size * 1.1) throw new Error(`${dir} has no room for ${size} bytes`)
+  const partition = join(dir, 'big-0')
   fill(partition, size, recordSize)
   const runs = [
     await run(['read', partition]),
     await run(['read', partition, '--format', 'ndjson', '--isolation', 'read_committed']),
     await run(['verify', partition]),
     await run(['verify', partition, '--deep']),
-    await run(['report', partition, '--html', join(folder, 'report.html')]),
+    await run(['report', partition, '--html', join(dir, 'report.html')]),
   ]
   if (runs.includes(false)) process.exitCode = 1
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }

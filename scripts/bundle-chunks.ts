@@ -121,14 +121,14 @@ const STORAGE_INDEX_IMPORT = /(import|export) \{([^}]*)\} from '([^']*storage\/i
  * Replaces imports of `storage/index.ts` with imports of the modules that it exports from. Otherwise esbuild makes every command
  * and worker thread load the whole engine. That saves 21 million instructions.
  */
-function withDirectImports(text: string, folder: string): string {
+function withDirectImports(text: string, dir: string): string {
   return text.replace(STORAGE_INDEX_IMPORT, (line, verb: string, list: string, from: string) => {
-    if (join(folder, from) !== STORAGE_INDEX) return line
+    if (join(dir, from) !== STORAGE_INDEX) return line
     const imports = namesIn(list).map((name) => {
       const [original = name] = name.split(' as ')
       const module = STORAGE_EXPORTS.get(original)
       if (module === undefined)
-        throw new Error(`${folder}: storage/index.ts does not export ${original}`)
+        throw new Error(`${dir}: storage/index.ts does not export ${original}`)
       return `${verb} { ${name} } from '${module.split(sep).join('/')}'`
     })
     // As many lines as before, for the source map.

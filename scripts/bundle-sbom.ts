@@ -14,11 +14,11 @@ export const SBOM = 'dist/bundle/kafkats.cdx.json'
  * Lists the packages in the bundle of `folder`, which a user's `npm audit` cannot see. It calls CycloneDX's command rather than its
  * esbuild plugin, because the bundle is made in several builds.
  */
-export function writeSbom(folder: string, metafile: Metafile): void {
+export function writeSbom(dir: string, metafile: Metafile): void {
   const { bin } = JSON.parse(readFileSync(join(TOOL, 'package.json'), 'utf8')) as {
     bin: { 'cyclonedx-esbuild': string }
   }
-  const output = join(folder, SBOM)
+  const output = join(dir, SBOM)
   const input = `${output}.input`
   writeFileSync(input, JSON.stringify(metafile))
   try {

@@ -31,7 +31,7 @@ const require = createRequire(import.meta.url)
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const SRC = join(ROOT, 'src')
 const COMMANDS = join(SRC, 'commands')
-const FOLDER = 'dist/bundle'
+const DIR = 'dist/bundle'
 
 /**
  * Bundled packages try to load these, for a proxy's Negotiate, for RSA keys on an old Node and for TypeScript plugins. kafkats needs
@@ -59,8 +59,8 @@ const COMMON = {
 } as const
 
 /** Bundles into `folder/dist`, and returns which source went into which file; paths are relative to this project. */
-export async function bundle(folder = ROOT): Promise<Metafile> {
-  const outdir = join(folder, FOLDER)
+export async function bundle(dir = ROOT): Promise<Metafile> {
+  const outdir = join(dir, DIR)
   const common = { ...COMMON, outdir }
   const seldom = await build({
     ...common,
@@ -302,10 +302,10 @@ export function loadingOnFirstUse(text: string): string {
 /** The licences of the packages whose code is in the bundle. */
 function notices(metafile: Metafile): string {
   const inputs = Object.values(metafile.outputs).flatMap((output) => Object.keys(output.inputs))
-  const folders = new Set(
+  const dirs = new Set(
     inputs.flatMap((path) => /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []),
   )
-  const texts = licenceTexts([...folders].map((folder) => join(ROOT, folder)))
+  const texts = licenceTexts([...dirs].map((dir) => join(ROOT, dir)))
   return `dist/bundle holds code of the packages below.\n\n${texts}`
 }
 
@@ -313,7 +313,7 @@ function notices(metafile: Metafile): string {
 const ALL_COMMANDS = 'all-commands.cjs'
 
 /** Writes `folder/oclif.manifest.json`: what oclif has to know of the commands without loading them. */
-async function writeManifest(folder: string): Promise<void> {
+async function writeManifest(dir: string): Promise<void> {
   const files = new Map(
     commandPaths().map((path) => [
       path
@@ -323,13 +323,13 @@ async function writeManifest(folder: string): Promise<void> {
       bundledCommand(path),
     ]),
   )
-  const all = join(folder, FOLDER, ALL_COMMANDS)
+  const all = join(dir, DIR, ALL_COMMANDS)
   const lines = Array.from(files, ([id, file]) => `'${id}': require('./${file}').default,`)
   writeFileSync(all, `exports.default = {\n${lines.join('\n')}\n}\n`)
   const pjson = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { oclif: object }
-  const commands = { strategy: 'explicit', target: `./${FOLDER}/${ALL_COMMANDS}` }
+  const commands = { strategy: 'explicit', target: `./${DIR}/${ALL_COMMANDS}` }
   const plugin = new Plugin({
-    root: folder,
+    root: dir,
     type: 'core',
     pjson: { ...pjson, oclif: { ...pjson.oclif, commands } } as never,
     errorOnManifestCreate: true,
@@ -340,15 +340,15 @@ async function writeManifest(folder: string): Promise<void> {
   rmSync(all)
   const { manifest } = plugin
   for (const [id, command] of Object.entries(manifest.commands)) {
-    Object.assign(command, { isESM: false, relativePath: [...FOLDER.split('/'), files.get(id)] })
+    Object.assign(command, { isESM: false, relativePath: [...DIR.split('/'), files.get(id)] })
   }
-  writeFileSync(join(folder, 'oclif.manifest.json'), `${JSON.stringify(manifest)}\n`)
+  writeFileSync(join(dir, 'oclif.manifest.json'), `${JSON.stringify(manifest)}\n`)
 }
 
 if (import.meta.main) {
-  const [, , folder = ROOT] = process.argv
-  const metafile = await bundle(folder)
-  await writeManifest(folder)
+  const [, , dir = ROOT] = process.argv
+  const metafile = await bundle(dir)
+  await writeManifest(dir)
   // The bundle of bin/dev.js is not shipped, and somebody is waiting for it.
-  if (folder === ROOT) writeSbom(folder, metafile)
+  if (dir === ROOT) writeSbom(dir, metafile)
 }

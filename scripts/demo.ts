@@ -180,11 +180,11 @@ async function show({ text, copy, argv, into, status = 0 }: Step): Promise<boole
   return false
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-demo-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-demo-'))
 let ok = true
 const leave = (): void => {
   process.chdir('/')
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.once(signal, () => {
@@ -193,7 +193,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   })
 }
 try {
-  process.chdir(folder)
+  process.chdir(dir)
   symlinkSync(FIXTURES, 'fixtures')
   for (const [name, text] of Object.entries(FILES)) {
     writeFileSync(name, text)

@@ -65,18 +65,18 @@ const STYLE = `
 
 /** What the commands print, as for a terminal of {@link COLUMNS} columns. */
 async function outputs(): Promise<string[]> {
-  const folder = mkdtempSync(join(tmpdir(), 'kafkats-picture-'))
+  const dir = mkdtempSync(join(tmpdir(), 'kafkats-picture-'))
   const printed: string[] = []
   try {
-    cpSync(DAMAGED, join(folder, 'ledger-0'), { recursive: true })
-    process.chdir(folder)
+    cpSync(DAMAGED, join(dir, 'ledger-0'), { recursive: true })
+    process.chdir(dir)
     process.env['OCLIF_COLUMNS'] = String(COLUMNS)
     Reflect.deleteProperty(process.env, 'NO_COLOR')
     process.env['TERM'] = 'xterm'
     for (const argv of COMMANDS) printed.push(await terminalOutput(argv))
   } finally {
     process.chdir('/')
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(dir, { recursive: true, force: true })
   }
   return printed
 }

@@ -13,23 +13,23 @@ const NOW = '2026-11-21T03:00:00Z'
 /** The whole page would be too tall for the README. */
 const LEFT_OUT = 'nav, h2, details, footer, .facts, #findings, #next'
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-picture-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-picture-'))
 try {
-  const page = join(folder, 'report.html')
-  writeExampleDirectory(folder, 'data')
+  const page = join(dir, 'report.html')
+  writeExampleDirectory(dir, 'data')
   const argv = [KAFKATS, 'report', 'data/payments-0', '--html', page, '--now', NOW]
-  execFileSync(process.execPath, argv, { cwd: folder })
+  execFileSync(process.execPath, argv, { cwd: dir })
   appendFileSync(page, `<style>${LEFT_OUT} { display: none }</style>`)
   execFileSync('chromium', [
     ...['--headless', '--disable-gpu', '--no-first-run', '--disable-quic', '--disable-sync'],
     ...['--disable-background-networking', '--disable-component-update'],
     // Chromium does not start as root with its sandbox.
     ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
-    `--user-data-dir=${join(folder, 'profile')}`,
+    `--user-data-dir=${join(dir, 'profile')}`,
     ...['--hide-scrollbars', '--disable-lcd-text', '--window-size=1000,700'],
     `--screenshot=${PICTURE}`,
     pathToFileURL(page).href,
   ])
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }

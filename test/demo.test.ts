@@ -6,12 +6,12 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { bundledScript } from './support/folders/bundled-script.ts'
-import { temporaryFolder } from './support/folders/temporary.ts'
+import { temporaryDir } from './support/folders/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
 it('the demo completes, shows every command before its output, and leaves no files', async () => {
-  const tmp = join(temporaryFolder(), 'tmp')
+  const tmp = join(temporaryDir(), 'tmp')
   mkdirSync(tmp)
   const child = spawn(process.execPath, [await bundledScript('scripts/demo.ts')], {
     cwd: ROOT,

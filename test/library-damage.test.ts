@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Batch, BatchBuilder, KafkatsError, Log, LogManager, openLog } from '../src/index.ts'
 import { exportRecords, readRecords } from '../src/operations/index.ts'
-import { temporaryFolder } from './support/folders/temporary.ts'
+import { temporaryDir } from './support/folders/temporary.ts'
 import { EXHAUSTIVE, isTaken } from './support/part.ts'
 
 /** Records by batch, in two segments. */
@@ -19,7 +19,7 @@ type Take = (record: { offset: bigint; key: unknown; value: unknown }) => void
 type Reader = (dir: string, take: Take) => void | Promise<void>
 
 function closedLog(): string {
-  const log = Log.open(join(temporaryFolder(), 't-0'), { config: CONFIG })
+  const log = Log.open(join(temporaryDir(), 't-0'), { config: CONFIG })
   for (const [at, numbers] of BATCHES.entries()) {
     if (at === 2) log.roll()
     const builder = new BatchBuilder()
@@ -93,7 +93,7 @@ test.each(Object.entries(READERS))(
   async (reader, read) => {
     const row = Object.keys(READERS).indexOf(reader)
     const intact = closedLog()
-    const root = temporaryFolder()
+    const root = temporaryDir()
     const dir = join(root, 'copy/t-0')
     const wrong: string[] = []
     let errorCount = 0

@@ -15,16 +15,16 @@ import * as operations from '../src/operations/index.ts'
 import { Broker, startBroker, startCluster } from '../src/server/index.ts'
 import { atEndOfTest } from './support/cleanup.ts'
 import { FIXTURES } from './support/fixtures.ts'
-import { folderState } from './support/folders/state.ts'
-import { temporaryFolder } from './support/folders/temporary.ts'
+import { dirState } from './support/folders/state.ts'
+import { temporaryDir } from './support/folders/temporary.ts'
 
 type Call = (options: never) => unknown
 
 interface EntryPoint {
   /** Makes what the call needs in an empty directory, in which a wrong call must then change nothing. */
-  readonly prepare: (folder: string) => Call | Promise<Call>
+  readonly prepare: (dir: string) => Call | Promise<Call>
   /** Options that work. */
-  readonly right?: (folder: string) => object
+  readonly right?: (dir: string) => object
   /** Each has one unknown name, at any depth. */
   readonly misspelt: Readonly<Record<string, object>>
   /** Each has one option with a value of a wrong type. */
@@ -38,24 +38,24 @@ function each(options: object): Record<string, object> {
   )
 }
 
-async function writerIn(folder: string): Promise<RecordLog> {
-  const log = await openLog(join(folder, 't-0'))
+async function writerIn(dir: string): Promise<RecordLog> {
+  const log = await openLog(join(dir, 't-0'))
   atEndOfTest(() => log.close())
   await log.append([{ value: 'a' }, { value: 'b' }])
   return log
 }
 
-async function readerIn(folder: string): Promise<Log> {
-  await (await writerIn(folder)).close()
-  const log = Log.open(join(folder, 't-0'), { readOnly: true })
+async function readerIn(dir: string): Promise<Log> {
+  await (await writerIn(dir)).close()
+  const log = Log.open(join(dir, 't-0'), { readOnly: true })
   atEndOfTest(() => log.close())
   return log
 }
 
 /** A function of `kafkats/operations` on the log directory of a broker. */
 function operation(name: keyof typeof operations): EntryPoint['prepare'] {
-  return (folder) => {
-    const root = join(folder, 'root')
+  return (dir) => {
+    const root = join(dir, 'root')
     cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
     return (options) => {
       const result = operations[name](root, options)
@@ -70,7 +70,7 @@ function starting(start: (options: never) => Promise<{ close(): Promise<void> }>
   const users = [{ name: 'ada', password: 'test' }]
   return {
     prepare: () => async (options) => (await start(options)).close(),
-    right: (folder) => ({ dir: join(folder, 'root'), port: 0 }),
+    right: (dir) => ({ dir: join(dir, 'root'), port: 0 }),
     misspelt: {
       ...each({ clientId: 'shop', acceptloss: true, recoversAsKafka: true }),
       requestCert: { tls: { ...tls, requestCert: true } },
@@ -93,13 +93,13 @@ function starting(start: (options: never) => Promise<{ close(): Promise<void> }>
 
 const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
   openLog: {
-    prepare: (folder) => async (options) => (await openLog(join(folder, 't-0'), options)).close(),
+    prepare: (dir) => async (options) => (await openLog(join(dir, 't-0'), options)).close(),
     misspelt: each({ readonly: true, retentionMs: 1 }),
     wrongTypes: each({ readOnly: 'false', acceptLoss: 1, config: 'a=b', onNote: true }),
   },
   'read of openLog': {
-    prepare: async (folder) => {
-      const log = await writerIn(folder)
+    prepare: async (dir) => {
+      const log = await writerIn(dir)
       return async (options) => {
         for await (const record of log.read(options)) return record
         return undefined
@@ -109,19 +109,19 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
     wrongTypes: each({ follow: 'false', offset: '1', signal: 1000 }),
   },
   'truncate of openLog': {
-    prepare: async (folder) => ((log) => log.truncate.bind(log))(await writerIn(folder)),
+    prepare: async (dir) => ((log) => log.truncate.bind(log))(await writerIn(dir)),
     right: () => ({ toOffset: 0 }),
     misspelt: each({ dryRun: true }),
     wrongTypes: each({ toOffset: '0' }),
   },
   'deleteRecords of openLog': {
-    prepare: async (folder) => ((log) => log.deleteRecords.bind(log))(await writerIn(folder)),
+    prepare: async (dir) => ((log) => log.deleteRecords.bind(log))(await writerIn(dir)),
     right: () => ({ beforeOffset: 1 }),
     misspelt: each({ dryRun: true }),
     wrongTypes: each({ beforeOffset: '1' }),
   },
   'Log.open': {
-    prepare: (folder) => (options) => Log.open(join(folder, 't-0'), options).close(),
+    prepare: (dir) => (options) => Log.open(join(dir, 't-0'), options).close(),
     misspelt: each({ readonly: true, acceptloss: true, aside: {} }),
     wrongTypes: each({
       readOnly: 'true',
@@ -136,17 +136,17 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
     }),
   },
   'Log.batches': {
-    prepare: async (folder) => ((log) => log.batches.bind(log))(await readerIn(folder)),
+    prepare: async (dir) => ((log) => log.batches.bind(log))(await readerIn(dir)),
     misspelt: each({ offset: 1n, missesNothing: true, checkCrc: false }),
     wrongTypes: each({ startOffset: 1, checkCrcs: 'false', isolation: 'committed' }),
   },
   'Log.read': {
-    prepare: async (folder) => ((log) => log.read.bind(log, 0n))(await readerIn(folder)),
+    prepare: async (dir) => ((log) => log.read.bind(log, 0n))(await readerIn(dir)),
     misspelt: each({ maxbytes: 1 }),
     wrongTypes: each({ maxBytes: '1', isolation: 'committed' }),
   },
   'LogManager.open': {
-    prepare: (folder) => (options) => LogManager.open(join(folder, 'root'), options).close(),
+    prepare: (dir) => (options) => LogManager.open(join(dir, 'root'), options).close(),
     right: () => ({ configOf: () => ({}) }),
     misspelt: each({ readonly: true, config: {} }),
     wrongTypes: each({ acceptLoss: 'false', readOnly: 1, configOf: {} }),
@@ -164,7 +164,7 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
   },
   exportRecords: {
     prepare: operation('exportRecords'),
-    right: (folder) => ({ output: join(folder, 'out.csv'), topic: 'keyed' }),
+    right: (dir) => ({ output: join(dir, 'out.csv'), topic: 'keyed' }),
     misspelt: each({ filter: 'id = 1', dryRun: true }),
     wrongTypes: each({ force: 'false', resume: 1, skipDamaged: 'no', decoder: 'avro' }),
   },
@@ -203,11 +203,11 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
 
 describe.each(Object.entries(ENTRY_POINTS))('%s', (_, entryPoint) => {
   test('refuses an unknown option and a wrong type before any file changes', async () => {
-    const folder = temporaryFolder()
-    const call = await entryPoint.prepare(folder)
+    const dir = temporaryDir()
+    const call = await entryPoint.prepare(dir)
     const attempt = async (options: unknown): Promise<unknown> => await call(options as never)
-    const right = entryPoint.right?.(folder) ?? {}
-    const before = folderState(folder)
+    const right = entryPoint.right?.(dir) ?? {}
+    const before = dirState(dir)
     const { misspelt, wrongTypes } = entryPoint
     for (const [name, options] of [...Object.entries(misspelt), ...Object.entries(wrongTypes)]) {
       const refusal = expect(attempt({ ...right, ...options }), name).rejects
@@ -216,7 +216,7 @@ describe.each(Object.entries(ENTRY_POINTS))('%s', (_, entryPoint) => {
     }
     for (const options of [null, 'readOnly', [right]])
       await expect(attempt(options)).rejects.toThrow(InvalidArgumentError)
-    expect(folderState(folder)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     await attempt({ ...right, unknown: undefined })
   })
 })
@@ -226,7 +226,7 @@ test('every function of kafkats/operations has a row', () => {
 })
 
 test('an error proposes the name that was meant, and no internal one', () => {
-  const open = (options: object) => () => Log.open(temporaryFolder(), options)
+  const open = (options: object) => () => Log.open(temporaryDir(), options)
   expect(open({ readonly: true })).toThrow(
     expect.objectContaining({ hint: 'did you mean readOnly?' }) as Error,
   )
@@ -234,7 +234,7 @@ test('an error proposes the name that was meant, and no internal one', () => {
 })
 
 test('the config of a Log takes numbers, and only the names of Kafka', () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const open = (config: object): Log => Log.open(dir, { config: config as never })
   expect(() => open({ segmentBytes: 1000 })).toThrow(InvalidConfigError)
   expect(existsSync(dir)).toBe(false)

@@ -128,11 +128,11 @@ function layerOf(file: string): string {
 }
 
 /** Relative to the directory, with `/`. */
-function sourceFiles(folder = SRC): string[] {
-  const entries = readdirSync(folder, { recursive: true, withFileTypes: true })
+function sourceFiles(dir = SRC): string[] {
+  const entries = readdirSync(dir, { recursive: true, withFileTypes: true })
   return entries
     .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
-    .map((entry) => slashed(relative(folder, join(entry.parentPath, entry.name))))
+    .map((entry) => slashed(relative(dir, join(entry.parentPath, entry.name))))
     .sort()
 }
 
@@ -338,10 +338,10 @@ it.each(['docs/ARCHITECTURE.md', 'CONTRIBUTING.md'])('%s names only paths that e
 
 it('no helper of tests has hooks of its own', () => {
   // They would belong to the first test file of a worker: test/support/cleanup.ts has what ends with a test or a file.
-  const folder = join(ROOT, 'test/support')
-  const found = sourceFiles(folder)
+  const dir = join(ROOT, 'test/support')
+  const found = sourceFiles(dir)
     .filter((file) => file !== 'setup.ts')
-    .filter((file) => /^(before|after)(All|Each)\(/m.test(readFileSync(join(folder, file), 'utf8')))
+    .filter((file) => /^(before|after)(All|Each)\(/m.test(readFileSync(join(dir, file), 'utf8')))
   expect(found).toEqual([])
 })
 

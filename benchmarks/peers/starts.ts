@@ -75,11 +75,11 @@ const { values, positionals } = parseArgs({
 })
 if (!/^[1-9]\d*$/.test(values.rounds)) throw new Error('--rounds must be a positive whole number')
 const work = mkdtempSync(join(tmpdir(), 'kafkats-starts-'))
-const newFolder = (): string => mkdtempSync(join(work, 'folder-'))
+const newDir = (): string => mkdtempSync(join(work, 'folder-'))
 try {
   const builds = positionals.length > 0 ? positionals : [ROOT]
   const peer = program('LMDB', join(work, 'lmdb.mjs'), LMDB)
-  const programs = [peer, ...builds.flatMap((build) => programsOf(build, newFolder()))]
+  const programs = [peer, ...builds.flatMap((build) => programsOf(build, newDir()))]
   execFileSync('npm', [
     'install',
     '--prefix',
@@ -93,7 +93,7 @@ try {
     for (const { file, cpuMs } of programs) {
       // A variable such as NODE_EXTRA_CA_CERTS would add the same time to every program.
       const output = execFileSync(process.execPath, [file], {
-        cwd: newFolder(),
+        cwd: newDir(),
         env: {},
         encoding: 'utf8',
       })

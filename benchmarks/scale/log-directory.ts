@@ -23,7 +23,7 @@ import {
   MAX_TIMESTAMP_POSITION,
   PRODUCER_ID_POSITION,
 } from '../../src/records/layout.ts'
-import { parsePartitionFolder } from '../../src/storage/index.ts'
+import { parsePartitionDir } from '../../src/storage/index.ts'
 import { kafkatsInstallation, RunningBroker } from '../serve/brokers.ts'
 import { call, findCoordinator, tryConnect } from '../serve/probe.ts'
 
@@ -97,7 +97,7 @@ export async function writeAndKill(broker: RunningBroker, dir: string): Promise<
   try {
     if (socket === undefined) throw new Error('the broker takes no connection')
     const partitions = readdirSync(dir)
-      .flatMap((name) => parsePartitionFolder(name) ?? [])
+      .flatMap((name) => parsePartitionDir(name) ?? [])
       .filter(({ topic }, i) => !topic.startsWith('__') && i % 10 === 0)
     const until = Date.now() + TIMEOUT_MS
     for (const { topic, partition: index } of partitions) {

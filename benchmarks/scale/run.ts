@@ -65,18 +65,18 @@ const { values, tokens } = parseArgs({
   },
 })
 
-const folders: string[] = []
+const dirs: string[] = []
 
-function folderIn(parent: string): string {
-  const folder = mkdtempSync(join(parent, 'kafkats-bench-scale-'))
-  folders.push(folder)
-  return folder
+function dirIn(parent: string): string {
+  const dir = mkdtempSync(join(parent, 'kafkats-bench-scale-'))
+  dirs.push(dir)
+  return dir
 }
 
 function clear(): void {
   killRunning()
   // A process that was killed may write for a moment.
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 20 })
+  for (const dir of dirs) rmSync(dir, { recursive: true, force: true, maxRetries: 20 })
 }
 
 function recorded(): ScaleResults | undefined {
@@ -110,8 +110,8 @@ async function measureScale(): Promise<ScaleResults> {
   const runs = Number(values.runs ?? usual)
   if (!Number.isInteger(runs) || runs < 1) throw new Error(`--runs ${values.runs} is not a number`)
   const groups = groupsOf(values.only)
-  const dir = folderIn(resolve(values.dir))
-  const memory = existsSync(MEMORY) ? folderIn(MEMORY) : dir
+  const dir = dirIn(resolve(values.dir))
+  const memory = existsSync(MEMORY) ? dirIn(MEMORY) : dir
   const peers = makePeers(join(dir, 'build'))
   const { 'log-directory': logDirectory, baseline } = values
   const given = { ...extent, peers, dir, memory, logDirectory, baseline }

@@ -241,7 +241,7 @@ export function memoryOf(status: string, which: 'VmRSS' | 'VmHWM' | 'RssAnon'): 
  * What a crash left, kept so that it can be opened again and again as it was: all but the records, which opening leaves
  * as they are.
  */
-export class CrashedFolder {
+export class CrashedDir {
   readonly #dir: string
   readonly #copy: string
 

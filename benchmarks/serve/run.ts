@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util'
 import { formatted } from '../../scripts/formatted.ts'
 import { describeMachine } from '../peers/machine.ts'
 import {
-  CrashedFolder,
+  CrashedDir,
   kafkaInstallation,
   kafkatsInstallation,
   killRunning,
@@ -109,18 +109,18 @@ async function withBrokers<T>(
   bench: Bench,
   measured: (bench: Bench, brokers: readonly BrokerOfSide[]) => Promise<T>,
 ): Promise<T> {
-  const folderOf = (side: Side): string => join(bench.dir, `root-${side}`)
+  const dirOf = (side: Side): string => join(bench.dir, `root-${side}`)
   const brokers: BrokerOfSide[] = []
   try {
     for (const installation of bench.installations) {
       const { side } = installation
-      installation.prepare(folderOf(side))
-      brokers.push({ side, broker: await RunningBroker.start(installation, folderOf(side)) })
+      installation.prepare(dirOf(side))
+      brokers.push({ side, broker: await RunningBroker.start(installation, dirOf(side)) })
     }
     return await measured(bench, brokers)
   } finally {
     for (const { broker } of brokers) await broker.end('SIGKILL')
-    for (const { side } of brokers) rmSync(folderOf(side), { recursive: true })
+    for (const { side } of brokers) rmSync(dirOf(side), { recursive: true })
   }
 }
 
@@ -238,31 +238,31 @@ async function measureStarts(bench: Bench): Promise<void> {
     for (const installation of installations) {
       const { side } = installation
       tell(`start ${round + 1} of ${runs}: ${side}, empty folder`)
-      const folder = join(dir, `empty-${side}`)
-      installation.prepare(folder)
-      const broker = await RunningBroker.start(installation, folder)
+      const directory = join(dir, `empty-${side}`)
+      installation.prepare(directory)
+      const broker = await RunningBroker.start(installation, directory)
       await sleep(SETTLE_MS)
       if (round >= 0) {
         figures.add('start-empty', side, broker.startMs)
         figures.add('memory-idle', side, broker.memory('VmRSS') / 1e6)
       }
       await broker.end('SIGKILL')
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     }
   }
-  const folders = new Map<Side, { readonly folder: string; readonly crashed: CrashedFolder }>()
+  const dirs = new Map<Side, { readonly folder: string; readonly crashed: CrashedDir }>()
   for (const installation of installations) {
     const { side } = installation
     tell(`${side}, data for its starts`)
-    const folder = join(dir, `data-${side}`)
-    installation.prepare(folder)
-    const broker = await RunningBroker.start(installation, folder)
+    const directory = join(dir, `data-${side}`)
+    installation.prepare(directory)
+    const broker = await RunningBroker.start(installation, directory)
     await createTopic(broker, topic)
     const records = Math.ceil(DATA_BYTES / RECORD_BYTES)
     const run = { topic, records, recordBytes: RECORD_BYTES, acks: '1' } as const
     await tools.produce(broker.bootstrap, run)
     await broker.end('SIGKILL')
-    folders.set(side, { folder, crashed: new CrashedFolder(folder) })
+    dirs.set(side, { folder: directory, crashed: new CrashedDir(directory) })
   }
   for (const [name, signal] of [
     ['start-killed', 'SIGKILL'],
@@ -271,7 +271,7 @@ async function measureStarts(bench: Bench): Promise<void> {
     for (let round = -1; round < runs; round++) {
       for (const installation of installations) {
         const { side } = installation
-        const found = folders.get(side)
+        const found = dirs.get(side)
         if (found === undefined) continue
         tell(`start ${round + 1} of ${runs}: ${side}, ${name}`)
         if (signal === 'SIGKILL') found.crashed.restore()

@@ -14,7 +14,7 @@ const JARS =
   /^kafka-(clients|(?:group|share|transaction)-coordinator|metadata|raft|storage)-(\d[\d.]*)\.jar$/
 
 /** The directory of the jars of {@link PROTOCOL_RELEASE}, which the setup of the tests' oracle fetches. */
-export function libsFolder(): string {
+export function libsDir(): string {
   const env = { ...process.env, KAFKA_VERSION: PROTOCOL_RELEASE }
   const classPath = execFileSync('bash', [SETUP], { encoding: 'utf8', env })
   return classPath.trim().replace(/\/\*:.*$/, '')
@@ -32,7 +32,7 @@ export interface Schemas {
 /** The schemas in the jars of `libs`. Needs a JDK, whose `jar` opens them. */
 export function readSchemas(libs: string): Schemas {
   const all = new Map<string, Schema>()
-  const folder = mkdtempSync(join(tmpdir(), 'kafkats-schemas-'))
+  const dir = mkdtempSync(join(tmpdir(), 'kafkats-schemas-'))
   let version = ''
   try {
     for (const jar of readdirSync(libs)) {
@@ -40,16 +40,16 @@ export function readSchemas(libs: string): Schemas {
       if (match === null) continue
       version = match[2] ?? ''
       execFileSync('jar', ['xf', join(libs, jar), 'common/message', 'common/metadata', 'message'], {
-        cwd: folder,
+        cwd: dir,
       })
     }
-    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    const files = readdirSync(dir, { recursive: true, encoding: 'utf8' })
     for (const file of files.filter((name) => name.endsWith('.json'))) {
-      const schema = parseSchema(readFileSync(join(folder, file), 'utf8'))
+      const schema = parseSchema(readFileSync(join(dir, file), 'utf8'))
       if (schema !== undefined) all.set(schema.name, schema)
     }
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(dir, { recursive: true })
   }
   return { all, selected: selectMessages(all), version }
 }

@@ -44,7 +44,7 @@ export type ServerAssignor = (group: SubscribedGroup) => GroupAssignment
 export type AssignorSteps = Generator<void, GroupAssignment, void>
 
 /** Runs an assignor's steps to their end without pausing. */
-export function withoutPauses(steps: AssignorSteps): GroupAssignment {
+export function runAssignorSteps(steps: AssignorSteps): GroupAssignment {
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -59,7 +59,7 @@ export function assign(assignment: Map<string, number[]>, topic: string, partiti
 }
 
 /** Returns a deep, mutable copy of an assignment. */
-export function copyOf(assignment: Assignment): Map<string, number[]> {
+export function copyAssignment(assignment: Assignment): Map<string, number[]> {
   return new Map(Array.from(assignment, ([topic, partitions]) => [topic, [...partitions]]))
 }
 
@@ -91,7 +91,7 @@ export function lookupIn(assignment: Assignment): (topic: string, partition: num
   }
 }
 
-export function partitionCountOf(assignment = NOTHING_ASSIGNED): number {
+export function countAssignedPartitions(assignment = NOTHING_ASSIGNED): number {
   let count = 0
   for (const { length } of assignment.values()) count += length
   return count

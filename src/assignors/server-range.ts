@@ -1,5 +1,5 @@
 import {
-  withoutPauses,
+  runAssignorSteps,
   type Assignment,
   type AssignorSteps,
   type GroupAssignment,
@@ -30,7 +30,7 @@ interface Range {
  * Kafka: coordinator/group/assignor/RangeAssignor.java
  */
 export function assignRanges(group: SubscribedGroup): GroupAssignment {
-  return withoutPauses(assignRangesInSteps(group))
+  return runAssignorSteps(assignRangesInSteps(group))
 }
 
 /**
@@ -54,9 +54,9 @@ export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
   for (const { memberId, topics } of members) {
     yield
     const assignment = new Map<string, number[]>()
-    let looked = 0
+    let visited = 0
     for (const topic of topics) {
-      if (++looked % TOPICS_PER_STEP === 0) yield
+      if (++visited % TOPICS_PER_STEP === 0) yield
       const range = ranges.get(topic)
       if (range === undefined) continue
       const length = range.quota + Number(range.extra > 0)

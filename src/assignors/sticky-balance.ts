@@ -4,7 +4,7 @@ import {
   remove,
   type StickyGroup,
   type StickyTargets,
-  type TopicPartition,
+  type StickyPartition,
 } from './sticky-group.ts'
 
 /** The move of a partition between two members, which are given by their ids. */
@@ -26,15 +26,15 @@ export class StickyBalance {
   readonly #topics: ReadonlyMap<string, ReadonlySet<string>>
   /** The ids of each topic's subscribers, in the order of the group's members. */
   readonly #subscribers: ReadonlyMap<string, readonly string[]>
-  #targets = new Map<string, TopicPartition[]>()
-  #owners = new Map<TopicPartition, string>()
+  #targets = new Map<string, StickyPartition[]>()
+  #owners = new Map<StickyPartition, string>()
   /**
    * The members that take part in balancing. A member that can neither gain nor lose a partition is
    * removed.
    */
   readonly #active = new Set<string>()
   /** The net move of each partition in this run, from its first owner to its present one. */
-  readonly #moves = new Map<TopicPartition, Move>()
+  readonly #moves = new Map<StickyPartition, Move>()
 
   constructor(group: StickyGroup) {
     const { members, partitions } = group
@@ -70,10 +70,10 @@ export class StickyBalance {
     const all = topics.flatMap((topic) => partitions.get(topic) ?? [])
     const assigned = new Set([...this.#targets.values()].flat())
     const free = all.filter((partition) => !assigned.has(partition))
-    const isFirst = this.#sizeOf(this.#byLoad().at(-1) ?? '') === 0
+    const isFirstAssignment = this.#sizeOf(this.#byLoad().at(-1) ?? '') === 0
     for (const partition of free) this.#assign(partition)
 
-    const canMove = ({ topic }: TopicPartition): boolean => this.#subscribersOf(topic).length >= 2
+    const canMove = ({ topic }: StickyPartition): boolean => this.#subscribersOf(topic).length >= 2
     const fixed = members.filter(({ memberId }) => !this.#takesPart(memberId, canMove))
     for (const { memberId } of fixed) this.#active.delete(memberId)
     const before = { targets: copy(this.#targets), owners: new Map(this.#owners) }
@@ -81,7 +81,7 @@ export class StickyBalance {
     const previous = this.#previousOwners()
     if (!mustRevoke) this.#reassign(free.filter(canMove), previous)
     const isChanged = this.#reassign(all.filter(canMove), previous)
-    if (!isFirst && isChanged && this.#score() >= scoreBefore) {
+    if (!isFirstAssignment && isChanged && this.#score() >= scoreBefore) {
       this.#targets = before.targets
       this.#owners = before.owners
     }
@@ -109,7 +109,7 @@ export class StickyBalance {
     return this.#byLoad().find((memberId) => this.#isSubscribed(memberId, topic))
   }
 
-  #assign(partition: TopicPartition): void {
+  #assign(partition: StickyPartition): void {
     const memberId = this.#leastLoaded(partition.topic)
     if (memberId === undefined) return
     this.#targets.get(memberId)?.push(partition)
@@ -117,13 +117,13 @@ export class StickyBalance {
   }
 
   /** Whether the member can get more partitions, or has one that can move to another member. */
-  #takesPart(memberId: string, canMove: (partition: TopicPartition) => boolean): boolean {
+  #takesPart(memberId: string, canMove: (partition: StickyPartition) => boolean): boolean {
     const own = this.#targets.get(memberId) ?? []
-    return own.length < this.#mostOf(memberId) || own.some(canMove)
+    return own.length < this.#maxPartitionsOf(memberId) || own.some(canMove)
   }
 
   /** Returns the most partitions that the member could have: all partitions of its topics. */
-  #mostOf(memberId: string): number {
+  #maxPartitionsOf(memberId: string): number {
     let most = 0
     for (const topic of this.#topics.get(memberId) ?? []) {
       most += this.#group.partitions.get(topic)?.length ?? 0
@@ -135,10 +135,10 @@ export class StickyBalance {
    * Finds the partitions that are claimed by members of a generation before the newest, and returns
    * the most recent such claimant of each.
    */
-  #previousOwners(): ReadonlyMap<TopicPartition, string> {
+  #previousOwners(): ReadonlyMap<StickyPartition, string> {
     const { members, partitions } = this.#group
     const newest = Math.max(...members.map(({ generation }) => generation))
-    const found = new Map<TopicPartition, { memberId: string; generation: number }>()
+    const found = new Map<StickyPartition, { memberId: string; generation: number }>()
     for (const { memberId, generation, owned } of members) {
       if (generation >= newest) continue
       for (const [topic, numbers] of owned) {
@@ -173,7 +173,7 @@ export class StickyBalance {
     if (this.#sizeOf(order[0] ?? '') >= this.#sizeOf(order.at(-1) ?? '') - 1) return true
     return order.every((memberId) => {
       const size = this.#sizeOf(memberId)
-      if (size === this.#mostOf(memberId)) return true
+      if (size === this.#maxPartitionsOf(memberId)) return true
       const own = new Set(this.#targets.get(memberId))
       for (const topic of this.#topics.get(memberId) ?? []) {
         for (const partition of this.#group.partitions.get(topic) ?? []) {
@@ -190,8 +190,8 @@ export class StickyBalance {
    * whether any has moved.
    */
   #reassign(
-    partitions: readonly TopicPartition[],
-    previous: ReadonlyMap<TopicPartition, string>,
+    partitions: readonly StickyPartition[],
+    previous: ReadonlyMap<StickyPartition, string>,
   ): boolean {
     let isChanged = false
     for (let isMoving = true; isMoving;) {
@@ -207,7 +207,7 @@ export class StickyBalance {
     return isChanged
   }
 
-  #betterOwner(partition: TopicPartition, previous: string | undefined): string | undefined {
+  #betterOwner(partition: StickyPartition, previous: string | undefined): string | undefined {
     const load = this.#sizeOf(this.#owners.get(partition) ?? '')
     if (previous !== undefined && load > this.#sizeOf(previous) + 1) return previous
     const isBetter = (memberId: string): boolean => load > this.#sizeOf(memberId) + 1
@@ -220,9 +220,9 @@ export class StickyBalance {
    * Moves `wanted` to the member `to`. If a partition of the same topic has moved the opposite way
    * before, that one moves back instead, so that both stay with their original owners.
    */
-  #move(wanted: TopicPartition, to: string): void {
+  #move(wanted: StickyPartition, to: string): void {
     const owner = this.#owners.get(wanted) ?? ''
-    const partition = this.#returning(wanted, { from: owner, to }) ?? wanted
+    const partition = this.#findOppositeMove(wanted, { from: owner, to }) ?? wanted
     const from = this.#owners.get(partition) ?? ''
     const before = this.#moves.get(partition)
     this.#moves.delete(partition)
@@ -233,7 +233,7 @@ export class StickyBalance {
     this.#owners.set(partition, to)
   }
 
-  #returning(wanted: TopicPartition, { from, to }: Move): TopicPartition | undefined {
+  #findOppositeMove(wanted: StickyPartition, { from, to }: Move): StickyPartition | undefined {
     const origin = this.#moves.get(wanted)?.from ?? from
     const candidates = [...this.#moves]
       .filter(
@@ -245,10 +245,10 @@ export class StickyBalance {
 }
 
 /** Returns Java's `hashCode` of a partition. Kafka: common/TopicPartition.java */
-function hashOf({ topic, partition }: TopicPartition): number {
+function hashOf({ topic, partition }: StickyPartition): number {
   return (Math.imul(31, 31 + partition) + javaStringHash(topic)) | 0
 }
 
-function copy(targets: ReadonlyMap<string, TopicPartition[]>): Map<string, TopicPartition[]> {
+function copy(targets: ReadonlyMap<string, StickyPartition[]>): Map<string, StickyPartition[]> {
   return new Map(Array.from(targets, ([memberId, partitions]) => [memberId, [...partitions]]))
 }

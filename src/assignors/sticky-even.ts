@@ -3,7 +3,7 @@ import {
   remove,
   type StickyGroup,
   type StickyTargets,
-  type TopicPartition,
+  type StickyPartition,
 } from './sticky-group.ts'
 
 /**
@@ -18,55 +18,55 @@ export function assignEvenly({ members, partitions, owned, disputed }: StickyGro
    * The partitions that change their owner or are disputed. The cooperative assignor withholds them
    * until they are revoked.
    */
-  readonly moving: ReadonlySet<TopicPartition>
+  readonly moving: ReadonlySet<StickyPartition>
 } {
   const all = [...partitions.keys()].sort().flatMap((topic) => partitions.get(topic) ?? [])
-  const least = Math.floor(all.length / members.length)
-  const most = Math.ceil(all.length / members.length)
+  const minQuota = Math.floor(all.length / members.length)
+  const maxQuota = Math.ceil(all.length / members.length)
   /** The number of members that may still keep `maxQuota` partitions rather than `minQuota`. */
-  let places = all.length % members.length
-  const targets = new Map<string, TopicPartition[]>()
-  const givenBack = new Map<TopicPartition, string>()
-  const below: string[] = []
-  let atLeast: string[] = []
+  let extraSlots = all.length % members.length
+  const targets = new Map<string, StickyPartition[]>()
+  const revokedFrom = new Map<StickyPartition, string>()
+  const belowMinQuota: string[] = []
+  let atMinQuota: string[] = []
   for (const { memberId } of members) {
     const own = (owned.get(memberId) ?? [])
       .filter((partition) => !disputed.has(partition))
       .sort((a, b) => a.partition - b.partition || compareText(a.topic, b.topic))
     let share = own.length
-    if (own.length < least) {
-      below.push(memberId)
-    } else if (own.length >= most && places > 0) {
-      places--
-      if (places === 0) atLeast = []
-      share = most
+    if (own.length < minQuota) {
+      belowMinQuota.push(memberId)
+    } else if (own.length >= maxQuota && extraSlots > 0) {
+      extraSlots--
+      if (extraSlots === 0) atMinQuota = []
+      share = maxQuota
     } else {
-      share = least
-      if (places > 0) atLeast.push(memberId)
+      share = minQuota
+      if (extraSlots > 0) atMinQuota.push(memberId)
     }
     targets.set(memberId, own.slice(0, share))
-    for (const partition of own.slice(share)) givenBack.set(partition, memberId)
+    for (const partition of own.slice(share)) revokedFrom.set(partition, memberId)
   }
-  below.sort()
-  atLeast.sort()
+  belowMinQuota.sort()
+  atMinQuota.sort()
 
   const assigned = new Set([...targets.values()].flat())
-  const moving = new Set<TopicPartition>()
+  const moving = new Set<StickyPartition>()
   let next = 0
   for (const partition of all.filter((each) => !assigned.has(each))) {
-    if (next >= below.length) next = 0
-    const memberId = below[next] ?? atLeast.shift()
+    if (next >= belowMinQuota.length) next = 0
+    const memberId = belowMinQuota[next] ?? atMinQuota.shift()
     const target = targets.get(memberId ?? '')
     if (memberId === undefined || target === undefined) break
     target.push(partition)
-    const before = givenBack.get(partition)
+    const before = revokedFrom.get(partition)
     if ((before !== undefined && before !== memberId) || disputed.has(partition)) {
       moving.add(partition)
     }
-    if (target.length === least) {
-      remove(below, memberId)
-      atLeast.push(memberId)
-    } else if (below.length > 0) {
+    if (target.length === minQuota) {
+      remove(belowMinQuota, memberId)
+      atMinQuota.push(memberId)
+    } else if (belowMinQuota.length > 0) {
       next++
     }
   }

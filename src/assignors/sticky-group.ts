@@ -5,7 +5,7 @@ import type { ClientMember } from './client.ts'
  * A partition of a topic. A `StickyGroup` has one object for each partition, so they can be
  * compared by identity and used as keys.
  */
-export interface TopicPartition {
+export interface StickyPartition {
   readonly topic: string
   readonly partition: number
 }
@@ -15,21 +15,21 @@ export interface StickyGroup {
   /** The members, in the order in which a Java `HashMap` would iterate over their ids. */
   readonly members: readonly ClientMember[]
   /** The partitions of each subscribed topic, by its name. */
-  readonly partitions: ReadonlyMap<string, readonly TopicPartition[]>
+  readonly partitions: ReadonlyMap<string, readonly StickyPartition[]>
   /**
    * The partitions that each member owns, by member id. If two members claim a partition, the one
    * with the later generation owns it.
    */
-  readonly owned: ReadonlyMap<string, readonly TopicPartition[]>
+  readonly owned: ReadonlyMap<string, readonly StickyPartition[]>
   /**
    * The partitions that two members of the same generation claim. Neither of them owns such a
    * partition.
    */
-  readonly disputed: ReadonlySet<TopicPartition>
+  readonly disputed: ReadonlySet<StickyPartition>
 }
 
 /** The partitions that a sticky assignor gives to each member, by member id. */
-export type StickyTargets = ReadonlyMap<string, readonly TopicPartition[]>
+export type StickyTargets = ReadonlyMap<string, readonly StickyPartition[]>
 
 /**
  * Builds the input of a sticky assignor, and resolves conflicting claims. Kafka:
@@ -42,7 +42,7 @@ export function stickyGroup(
   const byId = new Map(given.map((member) => [member.memberId, member]))
   const members = hashMapOrder([...byId.keys()], javaStringHash).flatMap((id) => byId.get(id) ?? [])
   const subscribed = new Set(members.flatMap(({ topics }) => topics))
-  const partitions = new Map<string, TopicPartition[]>()
+  const partitions = new Map<string, StickyPartition[]>()
   for (const [topic, length] of partitionCounts) {
     if (!subscribed.has(topic) || length === 0) continue
     partitions.set(
@@ -50,11 +50,11 @@ export function stickyGroup(
       Array.from({ length }, (_, partition) => ({ topic, partition })),
     )
   }
-  const owned = new Map<string, TopicPartition[]>()
-  const owners = new Map<TopicPartition, ClientMember>()
-  const disputed = new Set<TopicPartition>()
+  const owned = new Map<string, StickyPartition[]>()
+  const owners = new Map<StickyPartition, ClientMember>()
+  const disputed = new Set<StickyPartition>()
   for (const member of members) {
-    const own: TopicPartition[] = []
+    const own: StickyPartition[] = []
     owned.set(member.memberId, own)
     for (const [topic, numbers] of member.owned) {
       for (const number of numbers) {

@@ -2,7 +2,7 @@ import { assign, type GroupAssignment } from './assignment.ts'
 import { compareText, type ClientAssignor, type ClientMember } from './client.ts'
 import { assignEvenly } from './sticky-even.ts'
 import { StickyBalance } from './sticky-balance.ts'
-import { stickyGroup, type StickyTargets, type TopicPartition } from './sticky-group.ts'
+import { stickyGroup, type StickyTargets, type StickyPartition } from './sticky-group.ts'
 
 /**
  * The sticky assignor of the classic group protocol. It makes the members' partition counts as even
@@ -12,7 +12,7 @@ import { stickyGroup, type StickyTargets, type TopicPartition } from './sticky-g
  */
 export const assignSticky: ClientAssignor = (members, partitionCounts) => {
   const group = stickyGroup(members, partitionCounts)
-  return byTopic(
+  return toGroupAssignment(
     haveEqualTopics(group.members) ? assignEvenly(group).targets : new StickyBalance(group).run(),
   )
 }
@@ -27,16 +27,16 @@ export const assignCooperatively: ClientAssignor = (members, partitionCounts) =>
   const group = stickyGroup(members, partitionCounts)
   if (haveEqualTopics(group.members)) {
     const { targets, moving } = assignEvenly(group)
-    return byTopic(targets, (partition) => !moving.has(partition))
+    return toGroupAssignment(targets, (partition) => !moving.has(partition))
   }
   const targets = new StickyBalance(group).run()
   const claimed = new Map(members.map(({ memberId, owned }) => [memberId, owned]))
-  const isOwned = (memberId: string, { topic, partition }: TopicPartition): boolean =>
+  const isOwned = (memberId: string, { topic, partition }: StickyPartition): boolean =>
     claimed.get(memberId)?.get(topic)?.includes(partition) === true
   const owners = new Map([...targets].flatMap(([id, all]) => all.map((each) => [each, id])))
-  const isRevoked = (each: TopicPartition): boolean =>
+  const isRevoked = (each: StickyPartition): boolean =>
     members.some(({ memberId }) => isOwned(memberId, each) && owners.get(each) !== memberId)
-  return byTopic(targets, (each, memberId) => isOwned(memberId, each) || !isRevoked(each))
+  return toGroupAssignment(targets, (each, memberId) => isOwned(memberId, each) || !isRevoked(each))
 }
 
 /**
@@ -53,9 +53,9 @@ function haveEqualTopics(members: readonly ClientMember[]): boolean {
   )
 }
 
-function byTopic(
+function toGroupAssignment(
   targets: StickyTargets,
-  isKept: (partition: TopicPartition, memberId: string) => boolean = () => true,
+  isKept: (partition: StickyPartition, memberId: string) => boolean = () => true,
 ): GroupAssignment {
   return new Map(
     Array.from(targets, ([memberId, partitions]) => {

@@ -36,12 +36,12 @@ interface Topic {
  *
  * Kafka: coordinator/group/assignor/UniformHeterogeneousAssignmentBuilder.java
  */
-export function* assignMixed({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
+export function* assignHeterogeneous({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
   /** The number of partitions of each member. */
   const loads = members.map(() => 0)
   const topics = yield* subscribedTopics(members, partitionCounts, loads)
   if (topics.length === 0) return new Map()
-  for (const { subscribers, owners } of yield* inOrder(topics, ({ owners }) =>
+  for (const { subscribers, owners } of yield* sortedTopics(topics, ({ owners }) =>
     owners.includes(NOBODY),
   )) {
     yield
@@ -50,7 +50,7 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
       if (owner === NOBODY) give(owners, partition, balancer.nextLeastLoaded())
     })
   }
-  yield* balance(yield* inOrder(topics, ({ subscribers }) => subscribers.length > 1))
+  yield* balance(yield* sortedTopics(topics, ({ subscribers }) => subscribers.length > 1))
 
   yield
   const targets = members.map(() => new Map<string, number[]>())
@@ -83,7 +83,7 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
         if (i % TOPICS_PER_STEP === 0) yield
         // Partitions are taken from the most loaded owner first, so nothing can move unless some
         // member has at least two fewer.
-        const moved = most(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
+        const moved = maxLoadOf(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
         if (moved > 0) lowest = lowestOf(loads)
         if (moved > 0 || last === -1) last = i
       }
@@ -95,18 +95,18 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
    * moved.
    */
   function balanceTopic({ subscribers, owners }: Topic): number {
-    if (most(owners, loads) - least(subscribers, loads) <= 1) return 0
+    if (maxLoadOf(owners, loads) - minLoadOf(subscribers, loads) <= 1) return 0
     const balancer = new LoadBalancer(subscribers, loads)
     /** The topic's partitions that each member can give away, in ascending order. */
-    const held = new Map<number, number[]>()
+    const partitionsByOwner = new Map<number, number[]>()
     owners.forEach((owner, partition) => {
-      const others = held.get(owner)
-      if (others === undefined) held.set(owner, [partition])
+      const others = partitionsByOwner.get(owner)
+      if (others === undefined) partitionsByOwner.set(owner, [partition])
       else others.push(partition)
     })
     let moved = 0
     while (!balancer.isBalanced) {
-      const partition = balancer.nextMostLoaded((member) => held.get(member)?.pop())
+      const partition = balancer.nextMostLoaded((member) => partitionsByOwner.get(member)?.pop())
       if (partition === undefined) break
       const member = balancer.nextLeastLoaded()
       if (balancer.isBalanced) break
@@ -176,7 +176,7 @@ function* subscribedTopics(
  * Returns the wanted topics in the order in which they are handled: most partitions per subscriber
  * first, then fewest subscribers, then by id.
  */
-function* inOrder(
+function* sortedTopics(
   topics: readonly Topic[],
   isWanted: (topic: Topic) => boolean,
 ): Generator<void, readonly Topic[], void> {
@@ -195,13 +195,13 @@ function* inOrder(
   })
 }
 
-function most(members: readonly number[], loads: readonly number[]): number {
+function maxLoadOf(members: readonly number[], loads: readonly number[]): number {
   let found = 0
   for (const member of members) found = Math.max(found, loads[member] ?? 0)
   return found
 }
 
-function least(members: readonly number[], loads: readonly number[]): number {
+function minLoadOf(members: readonly number[], loads: readonly number[]): number {
   let found = Infinity
   for (const member of members) found = Math.min(found, loads[member] ?? 0)
   return found

@@ -1,14 +1,14 @@
 import { hashSetOrder, javaUuidHash } from '../base/collections/java-order.ts'
 import {
   assign,
-  copyOf,
-  withoutPauses,
+  copyAssignment,
+  runAssignorSteps,
   type Assignment,
   type AssignorSteps,
   type GroupAssignment,
   type SubscribedGroup,
 } from './assignment.ts'
-import { assignMixed } from './uniform-mixed.ts'
+import { assignHeterogeneous } from './uniform-mixed.ts'
 
 /**
  * The number of members that are handled between two yields, at which the broker serves other
@@ -28,12 +28,12 @@ const PARTITIONS_PER_STEP = 5000
  * Kafka: coordinator/group/assignor/UniformAssignor.java
  */
 export function assignUniformly(group: SubscribedGroup): GroupAssignment {
-  return withoutPauses(assignUniformlyInSteps(group))
+  return runAssignorSteps(assignUniformlyInSteps(group))
 }
 
 export function* assignUniformlyInSteps(group: SubscribedGroup): AssignorSteps {
   if (group.members.length === 0) return new Map()
-  return yield* group.isHomogeneous ? assignAlike(group) : assignMixed(group)
+  return yield* group.isHomogeneous ? assignHomogeneous(group) : assignHeterogeneous(group)
 }
 
 /**
@@ -42,7 +42,7 @@ export function* assignUniformlyInSteps(group: SubscribedGroup): AssignorSteps {
  *
  * Kafka: coordinator/group/assignor/UniformHomogeneousAssignmentBuilder.java
  */
-function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
+function* assignHomogeneous({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
   const topics = hashSetOrder(members[0]?.topics ?? [], javaUuidHash)
   if (topics.length === 0) return new Map()
   const known = new Set(topics)
@@ -58,7 +58,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
       if (++total % PARTITIONS_PER_STEP === 0) yield
     }
   }
-  const least = Math.floor(total / members.length)
+  const minQuota = Math.floor(total / members.length)
   /** The number of members that may still get one partition more than `minQuota`. */
   let extra = total % members.length
   const targets = new Map<string, Assignment>()
@@ -71,13 +71,13 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
      */
     let target: Map<string, number[]> | undefined
     let claimsExtra = extra > 0
-    let quota = least + Number(claimsExtra)
+    let quota = minQuota + Number(claimsExtra)
     for (const [topic, partitions] of assigned) {
       const isKnown = known.has(topic)
       const keptCount = isKnown ? Math.min(quota, partitions.length) : 0
       quota -= keptCount
       if (isKnown && keptCount === partitions.length) continue
-      target ??= copyOf(assigned)
+      target ??= copyAssignment(assigned)
       if (keptCount === 0) target.delete(topic)
       else target.set(topic, partitions.slice(0, keptCount))
       if (!isKnown) continue
@@ -91,7 +91,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
       quota--
       claimsExtra = false
     }
-    if (quota > 0) unfilled.push([(target ??= copyOf(assigned)), quota])
+    if (quota > 0) unfilled.push([(target ??= copyAssignment(assigned)), quota])
     if (claimsExtra) extra--
     targets.set(memberId, target ?? assigned)
   }

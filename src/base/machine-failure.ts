@@ -29,7 +29,11 @@ const MEMORY_CODES: readonly unknown[] = [
   'Z_MEM_ERROR',
   'ZSTD_error_memory_allocation',
 ]
-const OTHER_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ERR_WORKER_INIT_FAILED']
+const DESCRIPTOR_OR_THREAD_CODES: readonly unknown[] = [
+  'EMFILE',
+  'ENFILE',
+  'ERR_WORKER_INIT_FAILED',
+]
 /** Matches the messages of a failed allocation, to which JavaScript engines give no error code. */
 const ALLOCATION_FAILED =
   /^(Array buffer allocation failed|Out of memory|WebAssembly\.[\w.]+\(\): (Out of memory|could not allocate|Unable to grow))/
@@ -57,7 +61,7 @@ export function isTransientFailure(error: unknown): boolean {
 }
 
 /** Whether an error concerns only the log that raised it, so that work on other logs may continue. */
-export function isOfOneLog(error: unknown): error is KafkatsError {
+export function isLocalToLog(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && !isTransientFailure(error)
 }
 
@@ -149,7 +153,7 @@ function findFailure(error: unknown, depth = 0): object | undefined {
   const isFailure =
     error instanceof KafkatsError
       ? error instanceof CodecUnavailableError || error instanceof ResourceUnavailableError
-      : isOutOfMemory(error) || OTHER_CODES.includes(errorCodeOf(error))
+      : isOutOfMemory(error) || DESCRIPTOR_OR_THREAD_CODES.includes(errorCodeOf(error))
   if (isFailure) return error
   return 'cause' in error ? findFailure(error.cause, depth + 1) : undefined
 }

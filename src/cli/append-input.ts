@@ -5,7 +5,7 @@
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { AppendInput } from '../operations/append/run.ts'
 import { valueRecords, wholeRecords } from '../operations/append/values.ts'
-import { decodeText } from '../formats/encoding.ts'
+import { decodeEncodedText } from '../formats/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
 import { type Input, isStdin, type OpenInput } from '../formats/input/input.ts'
 import { InputFiles } from '../formats/input/input-files.ts'
@@ -15,7 +15,7 @@ import {
   refuseWithoutKeys,
 } from '../formats/input/not-lines.ts'
 import type { InputSchemas } from '../formats/input/columns.ts'
-import { namingErrors, type RecordGroups, withFirst } from '../formats/input/record.ts'
+import { namingErrors, type RecordGroups, peekFirst } from '../formats/input/record.ts'
 import { type FieldNotation, resolvingFields } from '../formats/input/written-fields.ts'
 import type { Encodings } from '../sources/read/record-json.ts'
 import type { AppendFlags } from './flags/append.ts'
@@ -60,7 +60,7 @@ export async function openAppendInput(
       })
     }
     const values = flags.value.map((text) =>
-      text === marker ? null : decodeText(text, encodings.value, '--value'),
+      text === marker ? null : decodeEncodedText(text, encodings.value, '--value'),
     )
     return { groups: valueRecords(values) }
   }
@@ -84,19 +84,19 @@ export async function openAppendInput(
   }
   const files = await InputFiles.open(paths, { isWhole, checkStart, open: options.open })
   if (isWhole) {
-    let isDue = flags['empty-as-null'] === true
+    let needsNullNote = flags['empty-as-null'] === true
     const takesEmpty = (name: string): boolean => {
       if (isKcatFile) options.onNote(`${name} is empty, and is left out as by kcat`)
-      else if (isDue)
+      else if (needsNullNote)
         options.onNote(
           `${name} is empty, and -Z makes a tombstone of each empty input; without -Z it becomes an empty value`,
         )
-      isDue = false
+      needsNullNote = false
       return !isKcatFile
     }
     try {
       // Read the first value now, so that it is read before the log is locked.
-      const { groups } = await withFirst(wholeRecords(files, reading, areSeveral, takesEmpty))
+      const { groups } = await peekFirst(wholeRecords(files, reading, areSeveral, takesEmpty))
       return { files, groups }
     } catch (error) {
       files.close()

@@ -1,6 +1,6 @@
 import type { Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { decodeText } from '../formats/encoding.ts'
+import { decodeEncodedText } from '../formats/encoding.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import type { AppendRequest } from '../operations/append/run.ts'
@@ -12,7 +12,7 @@ import {
   type batchFlags,
   checkAppendFlags,
   headersOf,
-  refuseFolderFlags,
+  refuseDirFlags,
   type writeFlags,
 } from './flags/append.ts'
 import type { clusterFlags } from './flags/cluster.ts'
@@ -45,8 +45,8 @@ export async function appendRequestOf(
   onNote: (text: string) => void,
 ): Promise<Omit<AppendRequest, 'isTyped'>> {
   checkAppendFlags(flags)
-  const target = appendTargetOf(args, flags, { acceptsRoot: false })
-  if (target.kind === 'cluster') refuseFolderFlags(flags)
+  const target = appendTargetOf(args, flags, { acceptsLogDir: false })
+  if (target.kind === 'cluster') refuseDirFlags(flags)
   if (target.kind === 'root' && flags.input === 'batches')
     throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
   const named = flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
@@ -56,7 +56,7 @@ export async function appendRequestOf(
   const key =
     flags.key === undefined || flags.key === flags['null-marker']
       ? undefined
-      : decodeText(flags.key, encodings.key, '--key')
+      : decodeEncodedText(flags.key, encodings.key, '--key')
   const hasLargeRows = allowsLargeRows(writing.config)
   const encoding = await schemaEncodingOf(flags, target, onNote)
   const reading = { encodings, hasLargeRows, schemas: encoding?.schemas }

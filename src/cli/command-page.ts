@@ -126,7 +126,7 @@ const SHORT_EXAMPLE_COUNT = 3
 export class ShortCommandPage extends CommandPage {
   override generate(): string {
     const { id, args, flags, examples = [] } = this.command
-    const shown = everydayFlags(this.command).flatMap((name) => {
+    const everyday = everydayFlags(this.command).flatMap((name) => {
       const flag = flags[name]
       return flag === undefined ? [] : [withChoicesInText({ ...flag, name })]
     })
@@ -134,7 +134,7 @@ export class ShortCommandPage extends CommandPage {
       ['USAGE', this.usage()],
       ['ARGUMENTS', this.args(Object.values(args))],
       ['EXAMPLES', this.examples(examples.slice(0, SHORT_EXAMPLE_COUNT))],
-      ['FLAGS', this.flags(shown)],
+      ['FLAGS', this.flags(everyday)],
     ] as const
     return [
       ...sections.flatMap(([title, body]) =>

@@ -18,7 +18,7 @@ import { parseTime } from './flags/parse.ts'
  * @param partitioner the partitioner that the first run has used, or undefined if a second run
  * would choose the same by itself
  */
-export function continuedCopy(
+export function resumeCommandOf(
   { raw, flags }: Pick<Interfaces.ParserOutput, 'raw'> & { readonly flags: CopyFlags },
   reached: ReadonlyMap<PartitionName, SentPartition>,
   records: Pick<ChosenRecords, 'endOf'>,

@@ -116,7 +116,7 @@ export function renderError(
     file !== undefined && !message.includes(file) ? file : undefined,
     position === undefined ? undefined : `byte ${position}`,
     offset === undefined ? undefined : `offset ${offset.toString()}`,
-  ].filter((part) => part !== undefined && !holds(message, part))
+  ].filter((part) => part !== undefined && !mentions(message, part))
   let fact = `${isNote ? 'Note' : 'Error'}: ${message}`
   if (place.length > 0) fact += ` (${place.join(', ')})`
   if (kafkaError !== undefined) fact += ` [${kafkaError}]`
@@ -138,7 +138,7 @@ export function renderError(
  * Returns whether `text` already contains `part`. A match that is only the beginning of a longer
  * number does not count.
  */
-function holds(text: string, part: string): boolean {
+function mentions(text: string, part: string): boolean {
   const at = text.indexOf(part)
   return at !== -1 && !/\d/.test(text.charAt(at + part.length))
 }
@@ -184,7 +184,7 @@ function missingArguments(list: string): string {
  * Describes an error in one line for a log on stderr: the message, its file and Kafka's name for
  * it. If DEBUG is set, it returns the whole error with its stack instead.
  */
-export function reasonOf(error: unknown): string {
+export function errorLineOf(error: unknown): string {
   if ((process.env['DEBUG'] ?? '') !== '') return inspect(error)
   const { message, file, kafkaError } = errorToJson(error)
   const place = file === undefined || message.includes(file) ? '' : ` (${file})`

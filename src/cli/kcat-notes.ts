@@ -1,5 +1,5 @@
 import { isBlankLine } from '../formats/input/lines.ts'
-import { isEmptyLine, type RecordGroups, takenRows } from '../formats/input/record.ts'
+import { isEmptyLine, type RecordGroups, filterRows } from '../formats/input/record.ts'
 import type { ReadEvent } from '../sources/read/record-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
@@ -43,7 +43,7 @@ export async function* withoutEmptyLines(
     return !isEmpty
   }
   for await (const group of groups)
-    yield takenRows(group, hasKeys ? isBlankLine : isEmptyLine, takes)
+    yield filterRows(group, hasKeys ? isBlankLine : isEmptyLine, takes)
 }
 
 /**

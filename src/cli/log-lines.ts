@@ -45,7 +45,7 @@ export class LogLines {
    * writes to a terminal are synchronous, and would block the broker while the terminal is stalled
    * by Ctrl-S or a dead connection.
    */
-  stopWaiting(): void {
+  writeInBackground(): void {
     const { isTTY, fd } = process.stderr
     if (!isTTY) return
     const terminal = createWriteStream('', { fd, autoClose: false }).on(
@@ -59,7 +59,7 @@ export class LogLines {
    * Prints one line, subject to the rate limit and the length limit. Line breaks in the text become
    * blanks, and other control characters are escaped.
    */
-  say(text: string, level: LogLevel = 'warn'): void {
+  log(text: string, level: LogLevel = 'warn'): void {
     const now = this.#now()
     if (Math.abs(now - this.#windowStart) >= WINDOW_MS) {
       this.end()
@@ -69,18 +69,18 @@ export class LogLines {
     this.#count++
     if (this.#count > MAX_LINES) return
     const line = oneLine(text)
-    this.tell(line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH)}…` : line, level)
+    this.logUnlimited(line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH)}…` : line, level)
   }
 
   /** Prints one line that does not count towards the rate limit, and is not shortened. */
-  tell(text: string, level: LogLevel = 'info'): void {
+  logUnlimited(text: string, level: LogLevel = 'info'): void {
     this.#write(`${this.#formatted(oneLine(text), level)}\n`)
   }
 
   /** Ends the current window, and prints the number of lines that were suppressed in it, if any. */
   end(): void {
     const left = this.#count - MAX_LINES
-    if (left > 0) this.tell(`… and ${left} more lines like these`, 'warn')
+    if (left > 0) this.logUnlimited(`… and ${left} more lines like these`, 'warn')
     this.#count = 0
   }
 

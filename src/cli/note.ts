@@ -31,13 +31,13 @@ export function printDamage(text: string, color: boolean): void {
 const MAX_REMEMBERED = 10_000
 
 /** The set of notes that a command has printed, so that each is printed only once. */
-export class SaidOnce {
-  readonly #said = new Set<string>()
+export class SeenTexts {
+  readonly #seen = new Set<string>()
 
   /** Returns true if the text has not been printed yet, and from then on counts it as printed. */
   readonly isNew = (text: string): boolean => {
-    if (this.#said.has(text)) return false
-    if (this.#said.size < MAX_REMEMBERED) this.#said.add(text)
+    if (this.#seen.has(text)) return false
+    if (this.#seen.size < MAX_REMEMBERED) this.#seen.add(text)
     return true
   }
 }

@@ -10,7 +10,7 @@ import { shellQuoted } from '../base/text/shell-quoted.ts'
  * The flags that identify a command line as kcat's. `-t` and `-p` are not among them, because
  * anybody might guess those.
  */
-const OF_KCAT = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
+const KCAT_FLAGS = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
 
 /**
  * Matches a header in the form `NAME:VALUE`, as rpk and kafkactl take it, and captures the name.
@@ -101,7 +101,7 @@ export class OtherTools {
   }
 
   get isKcat(): boolean {
-    return this.has(OF_KCAT)
+    return this.has(KCAT_FLAGS)
   }
 
   /**

@@ -8,7 +8,7 @@ import { escapeLine } from '../base/text/escape.ts'
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
 
-export interface Progress {
+export interface ProgressLine {
   /**
    * Reports the number of bytes that are done, and the total if that was not known at the start. A
    * call is cheap, because it only checks the clock and seldom draws.
@@ -32,7 +32,7 @@ export interface ProgressOptions {
   readonly stream?: NodeJS.WriteStream
 }
 
-const SILENT: Progress = { update: () => undefined, stop: () => undefined }
+const SILENT: ProgressLine = { update: () => undefined, stop: () => undefined }
 
 export function isProgressShown({ stream = process.stderr, isHidden }: ProgressOptions): boolean {
   // Some terminals report 0 columns (serial lines, `script`). The spinner library ora divides by
@@ -45,7 +45,7 @@ export function isProgressShown({ stream = process.stderr, isHidden }: ProgressO
  * appears only after the work has taken a moment. Without a terminal, nothing is shown and ora is
  * not loaded. The caller must stop the line, also after a failure.
  */
-export async function startProgress(options: ProgressOptions): Promise<Progress> {
+export async function startProgress(options: ProgressOptions): Promise<ProgressLine> {
   const { stream = process.stderr } = options
   if (!isProgressShown(options)) return SILENT
   const { default: ora } = await import('ora')
@@ -74,7 +74,7 @@ export async function withProgress<T>(
   }
 }
 
-class TerminalProgress implements Progress {
+class TerminalProgress implements ProgressLine {
   readonly #spinner: Ora
   readonly #options: ProgressOptions
   readonly #startedAt = performance.now()

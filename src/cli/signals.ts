@@ -48,7 +48,7 @@ function signalOf(status: unknown): StopSignal | undefined {
 export class Interruption {
   readonly #stop = new AbortController()
   readonly #names: readonly StopSignal[]
-  #isHeld = false
+  #isDeferring = false
 
   constructor(names: readonly StopSignal[] = STOP_SIGNALS) {
     this.#names = names
@@ -60,9 +60,9 @@ export class Interruption {
   }
 
   /** Starts to defer signals, unless it already does, and returns {@link signal}. */
-  hold(): AbortSignal {
-    if (!this.#isHeld) for (const name of this.#names) process.on(name, this.#onSignal)
-    this.#isHeld = true
+  deferSignals(): AbortSignal {
+    if (!this.#isDeferring) for (const name of this.#names) process.on(name, this.#onSignal)
+    this.#isDeferring = true
     return this.signal
   }
 
@@ -71,7 +71,7 @@ export class Interruption {
    * first, and so still aborts {@link signal}.
    */
   async release(): Promise<void> {
-    if (!this.#isHeld) return
+    if (!this.#isDeferring) return
     await pendingSignals()
     this.#stopListening()
   }
@@ -83,7 +83,7 @@ export class Interruption {
 
   #stopListening(): void {
     for (const name of this.#names) process.off(name, this.#onSignal)
-    this.#isHeld = false
+    this.#isDeferring = false
   }
 }
 
@@ -94,7 +94,7 @@ export class Interruption {
 export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const interruption = new Interruption(['SIGINT', 'SIGTERM'])
   try {
-    return await work(interruption.hold())
+    return await work(interruption.deferSignals())
   } finally {
     await interruption.release()
   }
@@ -144,7 +144,7 @@ export function abandonedSoonAfter<T>(
  * process.
  */
 export async function stopSignal(): Promise<void> {
-  await once(new Interruption().hold(), 'abort')
+  await once(new Interruption().deferSignals(), 'abort')
   await sleep(SAME_SIGNAL_MS)
 }
 

@@ -35,8 +35,8 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
     })
   }
   if (!isSystemError(error) || !LISTEN_CALLS.includes(error.syscall ?? '')) return error
-  const shown = formatHostPort(address)
-  return new StorageIoError(`cannot listen on ${shown}: ${systemErrorReason(error)}`, {
+  const addressText = formatHostPort(address)
+  return new StorageIoError(`cannot listen on ${addressText}: ${systemErrorReason(error)}`, {
     kafkaError: undefined,
     hint: `give another address with ${flag}; port 0 takes a free one`,
     cause: error,

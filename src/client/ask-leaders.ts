@@ -3,7 +3,7 @@ import { byPartitionName } from './by-partition-name.ts'
 import { topicFailure } from './catalog.ts'
 import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import { METADATA } from './exchanges.ts'
-import { nameOf, type Place } from './place.ts'
+import { nameOfPartition, type PartitionId } from './place.ts'
 import { refusal } from './refusal.ts'
 
 /**
@@ -12,8 +12,8 @@ import { refusal } from './refusal.ts'
  */
 export type LeaderQuestion<T> = (
   leader: number,
-  places: readonly Place[],
-) => Promise<(place: Place) => T | KafkatsError>
+  places: readonly PartitionId[],
+) => Promise<(place: PartitionId) => T | KafkatsError>
 
 /**
  * Looks up the leaders of the partitions, and calls `ask` once for each leader with all its
@@ -24,32 +24,32 @@ export type LeaderQuestion<T> = (
  */
 export async function askLeaders<T>(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   ask: LeaderQuestion<T>,
 ): Promise<ReadonlyMap<string, T | KafkatsError>> {
   const results = new Map<string, T | KafkatsError>()
-  let open = places
+  let remaining = places
   const attempt = async (): Promise<KafkatsError[]> => {
-    const names = [...new Set(open.map(({ topic }) => topic))]
+    const names = [...new Set(remaining.map(({ topic }) => topic))]
     const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
     const known = byPartitionName(topics)
     const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
-    const failed = new Map<Place, KafkatsError>()
-    const fromLeader = async ([leader, own]: [number, Place[]]): Promise<void> => {
+    const failed = new Map<PartitionId, KafkatsError>()
+    const fromLeader = async ([leader, own]: [number, PartitionId[]]): Promise<void> => {
       const resultOf = leader < 0 ? undefined : await ask(leader, own).catch(failureOfAll)
       for (const place of own) {
         const result = resultOf?.(place) ?? undescribed.get(place.topic)
-        results.set(nameOf(place), result ?? withoutLeader(place))
+        results.set(nameOfPartition(place), result ?? withoutLeader(place))
         if (result instanceof KafkatsError && isRetriable(result)) failed.set(place, result)
       }
     }
     await Promise.all(
       Array.from(
-        Map.groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
+        Map.groupBy(remaining, (place) => known.get(nameOfPartition(place))?.leaderId ?? -1),
         fromLeader,
       ),
     )
-    open = [...failed.keys()]
+    remaining = [...failed.keys()]
     return [...failed.values()]
   }
   if (places.length > 0) await cluster.retryingParts(attempt, (failures) => failures)
@@ -61,6 +61,6 @@ function failureOfAll(error: unknown): () => KafkatsError {
   throw error
 }
 
-function withoutLeader(place: Place): KafkatsError {
-  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(place)} has no leader`)
+function withoutLeader(place: PartitionId): KafkatsError {
+  return refusal('LEADER_NOT_AVAILABLE', `${nameOfPartition(place)} has no leader`)
 }

@@ -9,7 +9,7 @@ import { noRecordsReturned, refusal } from './refusal.ts'
 import type { LeaderRange } from './replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from './replica-fetcher/replica-fetch.ts'
 import type { Fetched, TopicFetcher } from './topic-fetcher.ts'
-import type { TopicPartition } from './topic-partition.ts'
+import type { ClusterPartition } from './topic-partition.ts'
 
 /**
  * The number of consecutive empty responses after which a read fails. A broker that has the records
@@ -18,7 +18,7 @@ import type { TopicPartition } from './topic-partition.ts'
 const EMPTY_RESPONSES = 20
 
 /** The offsets to read from one partition. */
-export interface OffsetRange {
+export interface FetchRange {
   readonly startOffset: bigint
   /** The first offset that is not read; undefined to continue with what is appended. */
   readonly endOffset: bigint | undefined
@@ -42,7 +42,7 @@ export type FetchEvent =
   | { readonly kind: 'note'; readonly text: string; readonly offset: bigint }
 
 /** A prefetch: a fetch that has been sent, and whose response has not been consumed yet. */
-interface Ahead {
+interface Prefetch {
   readonly response: Promise<Fetched>
   isSettled: boolean
 }
@@ -57,8 +57,8 @@ interface Ahead {
  */
 export class BatchFetcher {
   readonly #fetcher: TopicFetcher
-  readonly #from: TopicPartition
-  readonly range: OffsetRange
+  readonly #partition: ClusterPartition
+  readonly range: FetchRange
   readonly #position: ConsumerPosition
   /** {@link next} waits for responses only while the position is below this offset. */
   #waitsUntil: bigint
@@ -70,15 +70,15 @@ export class BatchFetcher {
    * Returns the event, or throws the error, at which {@link passFetched} stopped. The next read
    * calls it first.
    */
-  #held: (() => FetchEvent) | undefined
-  #ahead: Ahead | undefined
+  #deferredEvent: (() => FetchEvent) | undefined
+  #prefetch: Prefetch | undefined
   #isEarly = false
   #isRefreshed = false
-  #empty = 0
+  #emptyResponseCount = 0
 
-  constructor(fetcher: TopicFetcher, from: TopicPartition, range: OffsetRange) {
+  constructor(fetcher: TopicFetcher, from: ClusterPartition, range: FetchRange) {
     this.#fetcher = fetcher
-    this.#from = from
+    this.#partition = from
     this.range = range
     this.#position = new ConsumerPosition(from.name, range.startOffset)
     this.#waitsUntil = range.followsFrom ?? range.endOffset ?? 0n
@@ -86,7 +86,7 @@ export class BatchFetcher {
   }
 
   get name(): string {
-    return this.#from.name
+    return this.#partition.name
   }
 
   /** Whether the whole range has been returned, so that no later append can belong to it. */
@@ -111,7 +111,7 @@ export class BatchFetcher {
    * Whether a new `BatchFetcher` with these arguments would read the same range through the same
    * fetcher.
    */
-  isFor(fetcher: TopicFetcher, { startOffset, endOffset }: OffsetRange): boolean {
+  isFor(fetcher: TopicFetcher, { startOffset, endOffset }: FetchRange): boolean {
     const own = this.range
     return (
       fetcher === this.#fetcher && startOffset === own.startOffset && endOffset === own.endOffset
@@ -120,12 +120,12 @@ export class BatchFetcher {
 
   /** Asks for the next response now, so that it is on its way while other records are printed. */
   fetchAhead(): void {
-    if (this.#ahead !== undefined || this.#hasAll) return
+    if (this.#prefetch !== undefined || this.#hasAll) return
     const { offset, lastEpoch } = this.#position
     const agreedEpoch = this.#agreedEpoch
-    const response = this.#fetcher.fetch(this.#from, { offset, lastEpoch, agreedEpoch })
+    const response = this.#fetcher.fetch(this.#partition, { offset, lastEpoch, agreedEpoch })
     const ahead = { response, isSettled: false }
-    this.#ahead = ahead
+    this.#prefetch = ahead
     const settle = (): void => {
       ahead.isSettled = true
       this.#fetcher.onArrival()
@@ -162,7 +162,7 @@ export class BatchFetcher {
     if (found !== undefined) return found
     this.#ready = undefined
     if (this.#hasAll) this.close()
-    else if (this.#isBehind || (this.#isRefreshed && this.#ahead?.isSettled === true)) {
+    else if (this.#isBehind || (this.#isRefreshed && this.#prefetch?.isSettled === true)) {
       return this.#takeResponse()
     }
     return undefined
@@ -178,21 +178,21 @@ export class BatchFetcher {
         const event = this.#nextFetched()
         if (event === undefined) return
         if (event.kind === 'batch' && !event.error && take(event.batch, event.isAborted)) continue
-        this.#held = () => event
+        this.#deferredEvent = () => event
         return
       }
     } catch (error) {
       // The error is deferred, so that the caller handles the batches before it first.
-      this.#held = () => {
+      this.#deferredEvent = () => {
         throw error
       }
     }
   }
 
   #nextFetched(): FetchEvent | undefined {
-    const held = this.#held
-    this.#held = undefined
-    if (held !== undefined) return held()
+    const deferred = this.#deferredEvent
+    this.#deferredEvent = undefined
+    if (deferred !== undefined) return deferred()
     const found = this.#ready?.next()
     return found?.done === false ? found.value : undefined
   }
@@ -205,7 +205,7 @@ export class BatchFetcher {
     const isPolling = !this.#isBehind
     this.#fetcher.readers.add(this)
     this.fetchAhead()
-    const response = this.#ahead?.response
+    const response = this.#prefetch?.response
     let fetched: Fetched | undefined
     try {
       fetched = await (this.#isEarly
@@ -220,7 +220,7 @@ export class BatchFetcher {
       throw error
     } finally {
       this.#isEarly = false
-      this.#ahead = undefined
+      this.#prefetch = undefined
       this.#isRefreshed = false
     }
     if (fetched !== undefined) this.#ready = this.#eventsOf(fetched)[Symbol.iterator]()
@@ -237,7 +237,7 @@ export class BatchFetcher {
   #eventsOf({ data, leaderEpoch, outside, mayBeCut }: Fetched): Iterable<FetchEvent> {
     const position = this.#position
     const asked = position.offset
-    if (outside !== undefined) return this.#moveInto(outside, leaderEpoch)
+    if (outside !== undefined) return this.#handleOutOfRange(outside, leaderEpoch)
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
       position.diverge(diverging)
@@ -249,16 +249,17 @@ export class BatchFetcher {
     if (batches.length === 0 && mayBeCut) return []
     if (records.length === 0) {
       if (this.#isFollowing) this.#waitsUntil = 0n
-      else if (++this.#empty === EMPTY_RESPONSES) throw noRecordsReturned(this.name, asked)
+      else if (++this.#emptyResponseCount === EMPTY_RESPONSES)
+        throw noRecordsReturned(this.name, asked)
       return []
     }
-    this.#empty = 0
+    this.#emptyResponseCount = 0
     this.#mayStartLater = false
     const checked = position.advance(batches, data.highWatermark, this.range.endOffset)
-    return this.#found(checked, data, position.offset === asked)
+    return this.#batchEvents(checked, data, position.offset === asked)
   }
 
-  *#found(
+  *#batchEvents(
     checked: readonly CheckedBatch[],
     data: PartitionData,
     isStuck: boolean,
@@ -270,14 +271,14 @@ export class BatchFetcher {
       const isAborted = error === undefined && aborted.isAborted(batch)
       yield { kind: 'batch', batch, error, isAborted }
     }
-    if (isStuck) throw this.#position.stuck()
+    if (isStuck) throw this.#position.noProgressError()
   }
 
   /**
    * Handles OFFSET_OUT_OF_RANGE: moves the position into the leader's offset range, or throws if a
    * read that ends has lost records.
    */
-  #moveInto({ logStartOffset, endOffset }: LeaderRange, leaderEpoch: number): FetchEvent[] {
+  #handleOutOfRange({ logStartOffset, endOffset }: LeaderRange, leaderEpoch: number): FetchEvent[] {
     const { offset } = this.#position
     const wasCompared = (this.#agreedEpoch ?? leaderEpoch) !== leaderEpoch
     this.#agreedEpoch = leaderEpoch
@@ -289,7 +290,7 @@ export class BatchFetcher {
       // A leader also returns this error if it does not know the last fetched epoch that it was
       // asked to validate.
       if (wasCompared) return []
-      throw this.#from.refused(ERROR_CODES.OFFSET_OUT_OF_RANGE, 'returns no records of')
+      throw this.#partition.refused(ERROR_CODES.OFFSET_OUT_OF_RANGE, 'returns no records of')
     }
     this.#position.seek(logStartOffset)
     if (this.#mayStartLater && !this.#isFollowing) return []

@@ -3,7 +3,7 @@ import { systemAuthorities } from '../base/platform/system-authorities.ts'
 import { jaasOptions } from '../base/text/jaas.ts'
 import type { ClientSettings, ConfiguredPartitioner, GivenSettings } from './client-settings.ts'
 import { readConfigFile } from './config-file.ts'
-import { ConfigValues, type Setting } from './config-values.ts'
+import { ConfigValues, type SettingGetter } from './config-values.ts'
 import { type ClientLogin, PASSWORD_MECHANISMS } from './credentials.ts'
 import { authoritiesOf, certificatesOf } from './key-stores.ts'
 import { hasTokenSource, tokenLoginOf } from './oauth.ts'
@@ -147,7 +147,7 @@ function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
  * Returns the setting that chooses the partitioner, if the file has one. Java's producer ignores
  * `partitioner.ignore.keys` if a class is set. kcat also accepts the prefix `topic.`.
  */
-function partitionerOf(get: Setting, file: string): ConfiguredPartitioner | undefined {
+function partitionerOf(get: SettingGetter, file: string): ConfiguredPartitioner | undefined {
   const [setting] = Object.entries({
     'partitioner.class': get('partitioner.class'),
     'partitioner.ignore.keys': get('partitioner.ignore.keys')
@@ -158,7 +158,7 @@ function partitionerOf(get: Setting, file: string): ConfiguredPartitioner | unde
   return setting === undefined ? undefined : { setting, file }
 }
 
-function timeoutOf(get: Setting, name: string): number | undefined {
+function timeoutOf(get: SettingGetter, name: string): number | undefined {
   const text = get(name)
   if (text === undefined) return undefined
   if (/^\d+$/.test(text) && Number(text) <= MAX_TIMEOUT_MS) return Number(text)

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import { closeAfter } from '../base/close-after.ts'
-import { Retries } from '../base/concurrency/retries.ts'
+import { RetryBackoff } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../base/error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { performance } from '../base/platform/timers.ts'
@@ -16,12 +16,12 @@ import { type AnsweredClusterId, otherClusterError } from './cluster-id.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
-import { isOfCluster, LoginDeferredError, refusal, TopicGoneError } from './refusal.ts'
+import { isClusterError, LoginDeferredError, refusal, TopicGoneError } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
 
-export interface ClusterOptions extends GivenSettings {
+export interface ClusterClientOptions extends GivenSettings {
   /** `host:port` of the brokers to connect to first, with commas between them. */
   readonly bootstrap: string
   /** Called when requests have failed for some seconds and are still repeated. */
@@ -78,7 +78,7 @@ export class Cluster {
   readonly bootstrap: string
   readonly settings: ClientSettings
   readonly outlivesTopics: boolean
-  readonly #onNote: ClusterOptions['onNote']
+  readonly #onNote: ClusterClientOptions['onNote']
   readonly #closing = new AbortController()
   /**
    * The connections, keyed by `host:port`. The separate connection for Fetch requests has the
@@ -102,14 +102,16 @@ export class Cluster {
    * The Metadata request that is about to be sent. The topics that are looked up before the next
    * microtask share it.
    */
-  #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
+  #batchedLookup:
+    | { readonly names: Set<string>; readonly topics: Promise<TopicsByName> }
+    | undefined
   /** The address and cluster id of the first node that answered. */
   #first: AnsweredClusterId | undefined
   #notedAtMs = -Infinity
   #isThrottleNoted = false
 
   private constructor(
-    { bootstrap, onNote, outlivesTopics = false, sameAs }: ClusterOptions,
+    { bootstrap, onNote, outlivesTopics = false, sameAs }: ClusterClientOptions,
     settings: ClientSettings,
   ) {
     this.outlivesTopics = outlivesTopics
@@ -128,7 +130,7 @@ export class Cluster {
    * @throws BrokerUnreachableError, BrokerRefusedError for a login that is rejected,
    * InvalidConfigError
    */
-  static async connect(options: ClusterOptions): Promise<Cluster> {
+  static async connect(options: ClusterClientOptions): Promise<Cluster> {
     const cluster = new Cluster(options, await resolveSettings(options))
     try {
       await cluster.retrying(
@@ -143,7 +145,7 @@ export class Cluster {
   }
 
   async #makeFirstContact(): Promise<void> {
-    const retries = new Retries(FIRST_CONTACT_MS)
+    const retries = new RetryBackoff(FIRST_CONTACT_MS)
     for (;;) {
       const failures: KafkatsError[] = []
       for (const address of [...this.#candidates.values()]) {
@@ -178,7 +180,7 @@ export class Cluster {
     mayRepeat: (error: KafkatsError) => boolean = () => true,
   ): Promise<T> {
     const { retryTimeoutMs } = this.settings
-    const retries = new Retries(retryTimeoutMs, this.#closing.signal)
+    const retries = new RetryBackoff(retryTimeoutMs, this.#closing.signal)
     for (;;) {
       try {
         return await attempt()
@@ -218,7 +220,7 @@ export class Cluster {
         return last
       }, mayRepeat)
     } catch (error) {
-      if (last === undefined || !isOfCluster(error)) throw error
+      if (last === undefined || !isClusterError(error)) throw error
       return last
     }
   }
@@ -252,7 +254,7 @@ export class Cluster {
     { create = false }: { readonly create?: boolean } = {},
   ): Promise<TopicLeaders> {
     // A broker says that a topic is unknown both while it creates it and if it never will.
-    const creation = new Retries(create ? CREATION_MS : 0, this.#closing.signal)
+    const creation = new RetryBackoff(create ? CREATION_MS : 0, this.#closing.signal)
     for (;;) {
       try {
         return await this.retrying(
@@ -283,16 +285,16 @@ export class Cluster {
   }
 
   #describeWithOthers(topic: string): Promise<TopicsByName> {
-    if (this.#gathered === undefined) {
+    if (this.#batchedLookup === undefined) {
       const names = new Set<string>()
       const topics = Promise.resolve().then(() => {
-        this.#gathered = undefined
+        this.#batchedLookup = undefined
         return this.#describe(names)
       })
-      this.#gathered = { names, topics }
+      this.#batchedLookup = { names, topics }
     }
-    this.#gathered.names.add(topic)
-    return this.#gathered.topics
+    this.#batchedLookup.names.add(topic)
+    return this.#batchedLookup.topics
   }
 
   async #lookUp(topic: string, create: boolean): Promise<TopicLeaders> {
@@ -321,7 +323,7 @@ export class Cluster {
       try {
         const response = await this.#sendTo(address, exchange, value)
         if (exchange.request.apiKey === METADATA.request.apiKey) {
-          this.#learn(response as MetadataResponse)
+          this.#updateBrokers(response as MetadataResponse)
         }
         return response
       } catch (error) {
@@ -404,7 +406,7 @@ export class Cluster {
         settings,
         settings.requestTimeoutMs,
         closing.signal,
-        async (send) => this.#admit(address, await send(METADATA, metadataRequest([]))),
+        async (send) => this.#checkClusterId(address, await send(METADATA, metadataRequest([]))),
       )
       this.#links.set(key, (link = { node, closing }))
     }
@@ -423,7 +425,7 @@ export class Cluster {
    * Checks the first Metadata response of a new connection, and throws if it has the id of another
    * cluster. A failing broker returns no id, and is accepted.
    */
-  #admit(address: Address, metadata: MetadataResponse): void {
+  #checkClusterId(address: Address, metadata: MetadataResponse): void {
     const { clusterId } = metadata
     if (clusterId) {
       const answered = { address: formatHostPort(address), clusterId }
@@ -431,10 +433,10 @@ export class Cluster {
       if (clusterId !== this.#first.clusterId)
         throw otherClusterError(this.#first, answered, this.#isGiven(address))
     }
-    if (this.#brokers.size === 0) this.#learn(metadata)
+    if (this.#brokers.size === 0) this.#updateBrokers(metadata)
   }
 
-  #learn({ brokers }: MetadataResponse): void {
+  #updateBrokers({ brokers }: MetadataResponse): void {
     for (const { nodeId, host, port } of brokers) {
       this.#brokers.set(nodeId, { host, port })
       this.#candidates.set(formatHostPort({ host, port }), { host, port })
@@ -459,7 +461,7 @@ export class Cluster {
 
 /** Connects to a cluster while `work` runs. Throws as {@link Cluster.connect}. */
 export async function withCluster<T>(
-  options: ClusterOptions,
+  options: ClusterClientOptions,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   return closeAfter(await Cluster.connect(options), work)

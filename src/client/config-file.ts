@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { findFile } from '../base/platform/file-identity.ts'
 import { parseProperties } from '../storage/index.ts'
-import { decodeText, readSmallFile } from '../base/text/text-file.ts'
+import { decodeTextFile, readSmallFile } from '../base/text/text-file.ts'
 
 /**
  * The names of settings that only librdkafka has, and below those that only Java has. They reveal
@@ -30,7 +30,7 @@ export function readConfigFile(file: string): ReadonlyMap<string, string> {
   const latin1 = bytes.toString('latin1')
   // Java reads one byte as a character. That would hide the first setting behind a byte order mark, and all of them in UTF-16.
   const isMarked = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(latin1) || latin1.includes('\0')
-  const text = isMarked ? decodeText(bytes, file) : latin1
+  const text = isMarked ? decodeTextFile(bytes, file) : latin1
   return kcatSettings(!isMarked && isUtf8(bytes) ? bytes.toString() : text) ?? parseProperties(text)
 }
 

@@ -1,7 +1,7 @@
 import { InvalidConfigError } from '../base/errors.ts'
 
 /** Returns the value of a setting; undefined if it is missing or empty. */
-export type Setting = (name: string) => string | undefined
+export type SettingGetter = (name: string) => string | undefined
 
 /**
  * The settings that are reported if kafkats ignores them. They affect security, or which records a
@@ -46,7 +46,7 @@ export class ConfigValues {
    * Returns the trimmed value and marks the setting as used. Throws InvalidConfigError for a value
    * that a config provider would fill in.
    */
-  readonly get: Setting = (name) => {
+  readonly get: SettingGetter = (name) => {
     // Unlike `trim`, Java keeps a no-break space, which is also the second byte of an "à" in UTF-8.
     const value = this.exact(name)?.replace(/^[\0- ]+|(?<![\0- ])[\0- ]+$/g, '')
     if (this.#values.has('config.providers') && /\$\{[^}]+:[^}]*\}/.test(value ?? '')) {

@@ -61,7 +61,7 @@ export class ConsumerPosition {
       if (error === undefined) {
         if (hasValid && following === undefined && this.#isInDoubt(batch, highWatermark)) break
         hasValid = true
-        this.#pass(batch)
+        this.#movePast(batch)
       }
       checked.push({ batch, error })
     }
@@ -86,14 +86,14 @@ export class ConsumerPosition {
    * Returns the error for a response that did not move the position. Another fetch of the same
    * offset would return the same bytes.
    */
-  stuck(): CorruptBatchError {
+  noProgressError(): CorruptBatchError {
     return new CorruptBatchError(
       `the broker returns no valid batch of ${this.#name} that continues at offset ${this.#nextOffset}`,
       { offset: this.#nextOffset, hint: DAMAGE_HINT },
     )
   }
 
-  #pass({ lastOffset, partitionLeaderEpoch: epoch }: Batch): void {
+  #movePast({ lastOffset, partitionLeaderEpoch: epoch }: Batch): void {
     if (epoch !== this.#lastEpoch) this.#epochs.push({ epoch, startOffset: this.#nextOffset })
     this.#lastEpoch = epoch
     this.#nextOffset = lastOffset + 1n

@@ -52,14 +52,14 @@ export interface ClientCertificate {
 }
 
 /** How a broker connects and logs in to another node. */
-export interface Credentials {
+export interface InterNodeCredentials {
   /** The certificate authorities to trust, in PEM. If they are given, connections use TLS. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: PasswordLogin | undefined
 }
 
 /** How a client connects and logs in to a node. */
-export interface ClientCredentials extends Pick<Credentials, 'tlsCa'> {
+export interface ClientCredentials extends Pick<InterNodeCredentials, 'tlsCa'> {
   /** `client.id`, by which a cluster applies quotas. */
   readonly clientId?: string | undefined
   readonly certificate?: ClientCertificate | undefined

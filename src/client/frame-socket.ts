@@ -21,7 +21,7 @@ const KEEP_ALIVE_MS = 60_000
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** A pending wait: first for the connection, and then for the response to each request. */
-interface Pending {
+interface PendingResponse {
   readonly timeoutMs: number
   readonly maxBytes: number
   readonly resolve: (frame: Buffer) => void
@@ -35,7 +35,7 @@ const READ_BYTES = 256 * 1024
  * All sockets read into this buffer, and copy from it before the next one reads. A new buffer for each read would cause
  * full garbage collections.
  */
-let arrived: Buffer | undefined
+let sharedReadBuffer: Buffer | undefined
 
 /**
  * A TCP or TLS connection that sends Kafka's size-prefixed frames, and matches the response frames
@@ -45,7 +45,7 @@ export class FrameSocket {
   /** Resolves when requests can be sent. Like a request, it rejects with the error that has ended the connection. */
   readonly connected: Promise<unknown>
   readonly #socket: Socket
-  readonly #pending: Pending[] = []
+  readonly #pending: PendingResponse[] = []
   readonly #size = zeroedBuffer(FRAME_SIZE_BYTES)
   /**
    * The buffer that arriving bytes are copied into: {@link #size}, or the frame whose size has been
@@ -61,7 +61,7 @@ export class FrameSocket {
   /** @param timeoutMs how long connecting may take */
   constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
     const { tlsCa, certificate, checksCertificate = true, checksHostName = true } = credentials
-    const buffer = (arrived ??= unpooledBuffer(READ_BYTES))
+    const buffer = (sharedReadBuffer ??= unpooledBuffer(READ_BYTES))
     const callback = (length: number): true => {
       this.#receive(buffer.subarray(0, length))
       return true

@@ -7,13 +7,13 @@ import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { FIND_COORDINATOR, OFFSET_COMMIT } from './exchanges.ts'
-import { nameOf, type Place } from './place.ts'
+import { nameOfPartition, type PartitionId } from './place.ts'
 import { refusal } from './refusal.ts'
 
 /** The key type of a group in a FindCoordinator request. */
 const GROUP_KEY = 0
 
-export interface OffsetToCommit extends Place {
+export interface AdminOffsetCommit extends PartitionId {
   readonly offset: bigint
   readonly metadata?: string
 }
@@ -40,7 +40,7 @@ export async function findCoordinator(cluster: Cluster, key: string): Promise<nu
 export function commitGroupOffsets(
   cluster: Cluster,
   groupId: string,
-  offsets: readonly OffsetToCommit[],
+  offsets: readonly AdminOffsetCommit[],
 ): Promise<void> {
   const request = {
     groupId,
@@ -73,10 +73,10 @@ export function commitGroupOffsets(
     const [first] = refused
     if (first === undefined) return
     const name = errorName(first.errorCode)
-    if (name === 'UNKNOWN_MEMBER_ID') throw hasMembers(groupId)
+    if (name === 'UNKNOWN_MEMBER_ID') throw nonEmptyGroupError(groupId)
     const which =
       refused.length < offsets.length
-        ? `only some offsets of the group ${groupId} were committed, and not those of ${refused.map(nameOf).join(', ')}`
+        ? `only some offsets of the group ${groupId} were committed, and not those of ${refused.map(nameOfPartition).join(', ')}`
         : `the offsets of the group ${groupId} were not committed`
     const isDenied = name.endsWith('AUTHORIZATION_FAILED')
     throw refusal(name, which, {
@@ -88,7 +88,7 @@ export function commitGroupOffsets(
 }
 
 /** Returns the error for a group that has members, whose offsets only those members can commit. */
-export function hasMembers(groupId: string): BrokerRefusedError {
+export function nonEmptyGroupError(groupId: string): BrokerRefusedError {
   return refusal(
     'NON_EMPTY_GROUP',
     `the group ${groupId} has members, so its offsets stay as they are`,

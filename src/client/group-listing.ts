@@ -7,7 +7,7 @@ import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import { LIST_GROUPS, METADATA } from './exchanges.ts'
 import { clusterError, noBrokers, refusal } from './refusal.ts'
 
-export interface ListedGroup {
+export interface GroupWithCoordinator {
   readonly groupId: string
   /** The group's type, such as `classic` or `consumer`. It is empty before Kafka 3.8. */
   readonly groupType: string
@@ -19,7 +19,7 @@ export interface GroupListing {
    * The listed groups, keyed by id. A broker silently leaves out the groups that the user may not
    * describe.
    */
-  readonly groups: ReadonlyMap<string, ListedGroup>
+  readonly groups: ReadonlyMap<string, GroupWithCoordinator>
   /** The errors of the brokers that did not list their groups. */
   readonly failures: readonly KafkatsError[]
   /**
@@ -35,10 +35,10 @@ export interface GroupListing {
 }
 
 /** Asks each broker once for the groups that it coordinates. */
-export async function listGroups(cluster: Cluster): Promise<GroupListing> {
+export async function listClusterGroups(cluster: Cluster): Promise<GroupListing> {
   const { brokers, topics } = await cluster.sendToAny(METADATA, metadataRequest([OFFSETS_TOPIC]))
   if (brokers.length === 0) throw noBrokers(cluster.bootstrap)
-  const groups = new Map<string, ListedGroup>()
+  const groups = new Map<string, GroupWithCoordinator>()
   // Most users may not describe the offsets topic, which is no failure.
   const failures = topics.flatMap((topic) => topicFailure(cluster, topic) ?? []).filter(isRetriable)
   const listAt = async (coordinator: number): Promise<void> => {

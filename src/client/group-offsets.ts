@@ -5,7 +5,7 @@ import type { OffsetFetchResponseGroup } from '../protocol/messages/offset-fetch
 import type { Cluster } from './cluster.ts'
 import { OFFSET_FETCH } from './exchanges.ts'
 import { findCoordinator } from './group-coordinator.ts'
-import { type ListedGroup, listGroups } from './group-listing.ts'
+import { type GroupWithCoordinator, listClusterGroups } from './group-listing.ts'
 import { clusterError, refusal } from './refusal.ts'
 
 /** An offset that a group has committed. */
@@ -62,9 +62,9 @@ export function readGroupCommits(
 }
 
 async function readOnce(cluster: Cluster, seen: Set<string>): Promise<GroupCommits> {
-  const { groups, failures, offline, mayHaveOthers } = await listGroups(cluster)
+  const { groups, failures, offline, mayHaveOthers } = await listClusterGroups(cluster)
   const unknown = new Map<string, KafkatsError>()
-  const located: Pick<ListedGroup, 'groupId' | 'coordinator'>[] = [...groups.values()]
+  const located: Pick<GroupWithCoordinator, 'groupId' | 'coordinator'>[] = [...groups.values()]
   const unlisted = mayHaveOthers ? [...seen].filter((id) => !groups.has(id)) : []
   for (const id of groups.keys()) seen.add(id)
   await mapInChunks(unlisted, async (groupId) => {

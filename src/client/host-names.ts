@@ -16,7 +16,7 @@ const UNANSWERED_MS = 1000
 export class HostNames {
   readonly #lookUp: (host: string) => Promise<unknown>
   readonly #now: () => number
-  readonly #underWay = new Map<string, Promise<void>>()
+  readonly #inFlight = new Map<string, Promise<void>>()
   readonly #unanswered = new Set<string>()
   /** The tail of the queue of lookups for names that got no answer the last time. */
   #last: Promise<unknown> = Promise.resolve()
@@ -40,7 +40,7 @@ export class HostNames {
       await new Promise<void>((resolve, reject) => {
         giveUp = () => reject(new Error('no name server has answered'))
         signal?.addEventListener('abort', giveUp)
-        const found = this.#underWay.get(host) ?? this.#begin(host)
+        const found = this.#inFlight.get(host) ?? this.#begin(host)
         found.then(resolve, reject)
       })
     } finally {
@@ -55,7 +55,7 @@ export class HostNames {
     // The timer is unreferenced, so that queued lookups that nobody waits for do not keep the
     // process alive.
     if (waits) this.#last = found.catch(() => sleep(0, { ref: false }))
-    this.#underWay.set(host, found)
+    this.#inFlight.set(host, found)
     return found
   }
 
@@ -67,7 +67,7 @@ export class HostNames {
       if (this.#now() - startMs > UNANSWERED_MS) this.#unanswered.add(host)
       throw error
     } finally {
-      this.#underWay.delete(host)
+      this.#inFlight.delete(host)
     }
   }
 }

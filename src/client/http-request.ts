@@ -1,7 +1,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import { text } from 'node:stream/consumers'
-import { Retries } from '../base/concurrency/retries.ts'
+import { RetryBackoff } from '../base/concurrency/retries.ts'
 import { type HttpRoutes, ProxyError } from '../base/platform/http-routes.ts'
 import {
   errorCodeOf,
@@ -49,7 +49,7 @@ export async function httpRequest<Q extends HttpRequest>(
   alternatives: readonly Q[],
   { routes, retryTimeoutMs }: HttpOptions,
 ): Promise<HttpResponse<Q>> {
-  const retries = new Retries(retryTimeoutMs)
+  const retries = new RetryBackoff(retryTimeoutMs)
   for (;;) {
     const errors: unknown[] = []
     let last: HttpResponse<Q> | undefined
@@ -66,7 +66,11 @@ export async function httpRequest<Q extends HttpRequest>(
         errors.push(error)
       }
     }
-    if ((last !== undefined || errors.some(isOfNetwork)) && (await retries.pause(pauseMs))) continue
+    if (
+      (last !== undefined || errors.some(isTransientNetworkError)) &&
+      (await retries.pause(pauseMs))
+    )
+      continue
     if (last !== undefined) return last
     throw new Error([...new Set(errors.map(reasonOf))].join('; '), { cause: errors[0] })
   }
@@ -86,7 +90,7 @@ export function basicAuthorization(user: string, password: string): string {
  * Whether the error is a network failure that a retry may overcome. A wrong certificate or an
  * unknown host is not.
  */
-function isOfNetwork(error: unknown): boolean {
+function isTransientNetworkError(error: unknown): boolean {
   const code = errorCodeOf(error) ?? ''
   if (['ECONNRESET', 'ECONNREFUSED', 'ETIMEDOUT'].includes(code)) return true
   return isSystemError(error) && code !== 'ENOTFOUND' && code !== 'EPROTO'

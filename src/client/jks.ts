@@ -1,7 +1,7 @@
 import { type Certificate, decrypt, parseJks } from 'jks-js'
 import { X509Certificate } from 'node:crypto'
 import { messageOf } from '../base/platform/system-errors.ts'
-import type { Setting } from './config-values.ts'
+import type { SettingGetter } from './config-values.ts'
 import { openWithAny, passwordSpellings } from './password-spellings.ts'
 
 /** The SHA-1 at the end of a store covers its password and its contents. */
@@ -27,7 +27,7 @@ interface Entry {
  *
  * @param store the prefix of its settings, such as `ssl.keystore`
  */
-export function readJks(bytes: Buffer, get: Setting, store: string): JksContents {
+export function readJks(bytes: Buffer, get: SettingGetter, store: string): JksContents {
   const entries = entriesOf(bytes)
   if (entries === undefined) return { problem: 'it is a JKS store that is truncated or damaged' }
   const password = get(`${store}.password`)
@@ -59,7 +59,7 @@ function entriesOf(bytes: Buffer): Entry[] | undefined {
  * Decrypts the keys of a keystore, and returns them with their chains in PEM. A key that cannot be
  * read is left out if there is another, because each may have its own password.
  */
-function keysOf(entries: readonly Entry[], get: Setting, store: string): JksContents {
+function keysOf(entries: readonly Entry[], get: SettingGetter, store: string): JksContents {
   const password = get(KEY_PASSWORD) ?? get(`${store}.password`)
   const spellings = passwordSpellings(password ?? '')
   const failures: string[] = []

@@ -12,8 +12,8 @@ import { isSystemError, messageOf, systemErrorReason } from '../base/platform/sy
 import { rootsOnly } from '../base/platform/trust.ts'
 import { type PemBlock, pemBlock, pemBlocks } from '../base/text/pem.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
-import { decodeText, readSmallFile } from '../base/text/text-file.ts'
-import type { Setting } from './config-values.ts'
+import { decodeTextFile, readSmallFile } from '../base/text/text-file.ts'
+import type { SettingGetter } from './config-values.ts'
 import type { ClientCertificate } from './credentials.ts'
 import { openWithAny, passwordSpellings } from './password-spellings.ts'
 
@@ -50,15 +50,15 @@ const TRUSTED_KEY_USAGE = '2.16.840.1.113894.746875.1.1'
  * @throws InvalidConfigError
  */
 export async function authoritiesOf(
-  get: Setting,
-  ofLibrdkafka = 'ssl.ca',
+  get: SettingGetter,
+  librdkafkaPrefix = 'ssl.ca',
 ): Promise<Buffer | undefined> {
   const store =
     (await storeOf(get, 'ssl.truststore', ['certificates'])) ??
     // The location `probe` tells librdkafka to use the authorities of the system.
-    (get(`${ofLibrdkafka}.location`) === 'probe'
+    (get(`${librdkafkaPrefix}.location`) === 'probe'
       ? undefined
-      : await storeOf(get, ofLibrdkafka, ['pem']))
+      : await storeOf(get, librdkafkaPrefix, ['pem']))
   return store && trustedIn(store)
 }
 
@@ -81,7 +81,7 @@ function trustedIn(store: Store): Buffer {
  * certificate chain. The result is empty if there are no such settings.
  * @throws InvalidConfigError
  */
-export async function certificatesOf(get: Setting): Promise<ClientCertificate[]> {
+export async function certificatesOf(get: SettingGetter): Promise<ClientCertificate[]> {
   const keystore = await storeOf(get, 'ssl.keystore', ['key', 'certificate.chain'])
   const keys = keystore ?? (await storeOf(get, 'ssl.key', ['pem']))
   if (keys === undefined) return []
@@ -119,7 +119,7 @@ function certificateOf(
  * no `location`
  */
 async function storeOf(
-  get: Setting,
+  get: SettingGetter,
   name: string,
   inline: readonly string[],
 ): Promise<Store | undefined> {
@@ -129,7 +129,11 @@ async function storeOf(
   return texts.length === 0 ? undefined : { name, blocks: texts.flatMap(pemBlocks) }
 }
 
-async function blocksAt(location: string, get: Setting, store: string): Promise<StoreBlock[]> {
+async function blocksAt(
+  location: string,
+  get: SettingGetter,
+  store: string,
+): Promise<StoreBlock[]> {
   const place = `${store}.location: ${location}`
   let bytes: Buffer
   try {
@@ -158,7 +162,7 @@ async function blocksAt(location: string, get: Setting, store: string): Promise<
       hint: found.needsConversion === true ? conversionHint(location) : undefined,
     })
   }
-  if (!ASN1.test(start)) return pemBlocks(decodeText(bytes, location))
+  if (!ASN1.test(start)) return pemBlocks(decodeTextFile(bytes, location))
   const password = get(`${store}.password`)
   try {
     return await blocksOfPkcs12(bytes, password ?? '')

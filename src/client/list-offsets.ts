@@ -6,7 +6,7 @@ import { askLeaders } from './ask-leaders.ts'
 import { byPartitionName } from './by-partition-name.ts'
 import type { Cluster } from './cluster.ts'
 import { LIST_OFFSETS } from './exchanges.ts'
-import { nameOf, type Place } from './place.ts'
+import { nameOfPartition, type PartitionId } from './place.ts'
 import { refusal, unlessRefused } from './refusal.ts'
 
 /**
@@ -64,7 +64,7 @@ const DEBUGGING = -2
  */
 export function listOffsets(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   targets: readonly OffsetTarget[],
 ): Promise<ReadonlyMap<string, ListedOffsets | KafkatsError>> {
   return askLeaders(cluster, places, (leader, own) => listAt(cluster, leader, own, targets))
@@ -73,9 +73,9 @@ export function listOffsets(
 async function listAt(
   cluster: Cluster,
   leader: number,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   targets: readonly OffsetTarget[],
-): Promise<(place: Place) => ListedOffsets | KafkatsError> {
+): Promise<(place: PartitionId) => ListedOffsets | KafkatsError> {
   const responses = new Map<OffsetTarget, Map<string, ListOffsetsPartitionResponse>>()
   for (const target of targets) {
     const { timestamp, isCommitted = false, isUnreplicated = false, isOptional = false } = target
@@ -99,13 +99,13 @@ async function listAt(
     responses.set(target, byPartitionName(topics))
   }
   return (place) => {
-    const name = nameOf(place)
+    const name = nameOfPartition(place)
     for (const target of targets) {
       const code = responses.get(target)?.get(name)?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR
       if (code === ERROR_CODES.NONE) continue
-      const isPassing =
+      const isTransient =
         RETRIABLE_ERRORS.has(errorName(code)) && code !== ERROR_CODES.CORRUPT_MESSAGE
-      if (target.isOptional === true && !isPassing) continue
+      if (target.isOptional === true && !isTransient) continue
       return refusal(errorName(code), `broker ${leader} returns no offset of ${name}`)
     }
     return (target) => {

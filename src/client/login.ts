@@ -81,11 +81,11 @@ export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<
  */
 function withoutSecret(text: string, secret: string): string {
   const length = Math.min(secret.length, SECRET_PART_LENGTH)
-  const shown = text.split('')
+  const characters = text.split('')
   for (let at = 0; at + length <= text.length; at++) {
-    if (secret.includes(text.slice(at, at + length))) shown.fill('*', at, at + length)
+    if (secret.includes(text.slice(at, at + length))) characters.fill('*', at, at + length)
   }
-  return shown.join('').replace(/\*{4,}/g, '***')
+  return characters.join('').replace(/\*{4,}/g, '***')
 }
 
 async function agreeOn({ address, send }: LoginChannel, mechanism: string): Promise<void> {

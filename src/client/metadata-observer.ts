@@ -50,7 +50,7 @@ const GIVE_UP_MS = 5000
 /**
  * The transient errors that controllers return during an election, or if another controller leads.
  */
-const PASSING: readonly ErrorName[] = [
+const TRANSIENT_ERRORS: readonly ErrorName[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
   'UNKNOWN_LEADER_EPOCH',
@@ -147,13 +147,13 @@ export class MetadataObserver {
   async advance(): Promise<void> {
     try {
       const node = await this.#node()
-      await this.#take(node, await node.send(FETCH_BY_ID, this.#question()))
+      await this.#handleResponse(node, await node.send(FETCH_BY_ID, this.#fetchRequest()))
     } catch (error) {
       // A controller that refuses this node would never name the next leader, so the next fetch
       // goes to another.
-      if (error instanceof BrokerRefusedError) await this.#turnAway(error)
+      if (error instanceof BrokerRefusedError) await this.#dropController(error)
       if (!(error instanceof BrokerUnreachableError)) throw error
-      await this.#turnAway(error)
+      await this.#dropController(error)
     }
   }
 
@@ -186,7 +186,7 @@ export class MetadataObserver {
     return node
   }
 
-  #question(): Parameters<typeof FETCH_BY_ID.request.write>[1] {
+  #fetchRequest(): Parameters<typeof FETCH_BY_ID.request.write>[1] {
     const { committed, end } = this.#log
     const partition = {
       partition: 0,
@@ -215,7 +215,7 @@ export class MetadataObserver {
     }
   }
 
-  async #take(node: NodeConnection, answer: FetchResponse): Promise<void> {
+  async #handleResponse(node: NodeConnection, answer: FetchResponse): Promise<void> {
     const { errorCode = ERROR_CODES.NONE, responses, nodeEndpoints = [] } = answer
     // Each fetch carries the cluster id, so the controllers of another cluster refuse it themselves.
     if (errorCode === ERROR_CODES.INCONSISTENT_CLUSTER_ID) {
@@ -229,8 +229,9 @@ export class MetadataObserver {
     const data = responses[0]?.partitions[0]
     if (data === undefined)
       throw refusal('UNKNOWN_SERVER_ERROR', `${node.address} left out its log`)
-    const isNews = this.#learnLeader(data.currentLeader, nodeEndpoints)
-    if (data.errorCode !== ERROR_CODES.NONE) return this.#passOn(node, data.errorCode, isNews)
+    const isNewLeader = this.#learnLeader(data.currentLeader, nodeEndpoints)
+    if (data.errorCode !== ERROR_CODES.NONE)
+      return this.#handleError(node, data.errorCode, isNewLeader)
     const { divergingEpoch, snapshotId } = data
     if (snapshotId?.endOffset !== undefined && snapshotId.endOffset >= 0n) {
       const end = { offset: snapshotId.endOffset, epoch: snapshotId.epoch ?? 0 }
@@ -286,17 +287,17 @@ export class MetadataObserver {
    * leader if the response named a new one, and otherwise to the next controller. Any other error
    * is thrown.
    */
-  async #passOn(node: NodeConnection, errorCode: number, isNews: boolean): Promise<void> {
+  async #handleError(node: NodeConnection, errorCode: number, isNewLeader: boolean): Promise<void> {
     const name = errorName(errorCode)
-    if (!PASSING.includes(name)) ensureNone(errorCode, node)
-    if (isNews) {
+    if (!TRANSIENT_ERRORS.includes(name)) ensureNone(errorCode, node)
+    if (isNewLeader) {
       await this.close()
       return
     }
-    await this.#turnAway(refusal(name, `${node.address} does not lead the controllers`))
+    await this.#dropController(refusal(name, `${node.address} does not lead the controllers`))
   }
 
-  async #turnAway(failure: KafkatsError): Promise<void> {
+  async #dropController(failure: KafkatsError): Promise<void> {
     this.#failure = failure
     this.#leader = undefined
     await this.close()
@@ -332,7 +333,7 @@ export class MetadataObserver {
       ensureNone(errorCode, node)
       const data = topics[0]?.partitions[0]
       if (data === undefined || data.errorCode !== ERROR_CODES.NONE) {
-        return this.#passOn(node, data?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR, false)
+        return this.#handleError(node, data?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR, false)
       }
       const { unalignedRecords, size } = data
       if (Buffer.isBuffer(unalignedRecords)) parts.push(unalignedRecords)

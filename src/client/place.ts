@@ -1,9 +1,9 @@
 /** The topic and number that identify a partition of a cluster, like Kafka's TopicPartition. */
-export interface Place {
+export interface PartitionId {
   readonly topic: string
   readonly partition: number
 }
 
-export function nameOf({ topic, partition }: Place): string {
+export function nameOfPartition({ topic, partition }: PartitionId): string {
   return `${topic}-${partition}`
 }

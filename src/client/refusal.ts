@@ -75,13 +75,13 @@ export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
  * Whether a broker has refused a request or not responded, as opposed to an error in local files or
  * data.
  */
-export function isOfCluster(error: unknown): error is KafkatsError {
+export function isClusterError(error: unknown): error is KafkatsError {
   return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
 }
 
 /** Returns a caught error if it is one of {@link isClusterError}, and throws any other. */
 export function clusterError(error: unknown): KafkatsError {
-  if (isOfCluster(error)) return error
+  if (isClusterError(error)) return error
   throw error
 }
 

@@ -1,5 +1,5 @@
 import type { Steps } from '../base/concurrency/steps.ts'
-import { isOfCluster } from './refusal.ts'
+import { isClusterError } from './refusal.ts'
 
 /** The rules by which a {@link RequestBatcher} combines items into requests. */
 export interface BatchingRules<Item, Answer> {
@@ -102,7 +102,7 @@ export class RequestBatcher<Item, Answer> {
         const failed = [...sent, ...waiting]
         waiting.clear()
         for (const { resolve, reject } of failed) {
-          this.#defer(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
+          this.#defer(() => (isClusterError(error) ? resolve(undefined) : reject(error)))
         }
       }
     }

@@ -2,7 +2,7 @@
  * The admin requests for one topic of a running cluster: creating it, and describing and changing
  * its configs.
  */
-import { Retries } from '../base/concurrency/retries.ts'
+import { RetryBackoff } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { BrokerRefusedError } from '../base/errors.ts'
 import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
@@ -19,7 +19,7 @@ import {
 } from './exchanges.ts'
 import { clusterError, refusal, unlessRefused } from './refusal.ts'
 
-export interface NewTopic {
+export interface TopicToCreate {
   readonly name: string
   /**
    * The partition count. If it or the replication factor is undefined, the cluster's default
@@ -30,7 +30,7 @@ export interface NewTopic {
   readonly configs: ConfigProperties
 }
 
-export interface TopicConfigs {
+export interface DescribedTopicConfigs {
   /** The value of every config, including those that come from the brokers. */
   readonly effective: ConfigProperties
   /** The configs that are set for the topic itself. */
@@ -42,13 +42,13 @@ export interface TopicConfigs {
  * nor does any Kafka to a user who may not describe configs. The configs are then empty, and a
  * number that the request did not give is null.
  */
-export interface CreatedTopic extends TopicConfigs {
+export interface CreatedTopic extends DescribedTopicConfigs {
   readonly partitions: number | null
   readonly replicationFactor: number | null
 }
 
 /** The config values to set, with null for each config to remove. */
-export type ConfigChanges = Readonly<Record<string, string | null>>
+export type TopicConfigChanges = Readonly<Record<string, string | null>>
 
 interface AdminOptions {
   /** Whether the cluster only validates the request, and changes nothing. */
@@ -72,7 +72,12 @@ const ARRIVAL_MS = { min: 1000, max: 10_000 }
  */
 export async function createTopic(
   cluster: Cluster,
-  { name, partitions = CLUSTER_DEFAULT, replicationFactor = CLUSTER_DEFAULT, configs }: NewTopic,
+  {
+    name,
+    partitions = CLUSTER_DEFAULT,
+    replicationFactor = CLUSTER_DEFAULT,
+    configs,
+  }: TopicToCreate,
   { validateOnly = false }: AdminOptions = {},
 ): Promise<CreatedTopic | undefined> {
   const topic = {
@@ -105,7 +110,7 @@ export async function createTopic(
 export async function alterTopicConfigs(
   cluster: Cluster,
   topic: string,
-  changes: ConfigChanges,
+  changes: TopicConfigChanges,
   { validateOnly = false }: AdminOptions = {},
 ): Promise<void> {
   const configs = Object.entries(changes).map(([name, value]) => ({
@@ -140,7 +145,7 @@ export function canAlterConfigs(cluster: Cluster): Promise<boolean> {
 }
 
 /** Whether `auto.create.topics.enable` is on; undefined if the cluster does not tell. */
-export async function createsForProducers(cluster: Cluster): Promise<boolean | undefined> {
+export async function autoCreatesTopics(cluster: Cluster): Promise<boolean | undefined> {
   const name = 'auto.create.topics.enable'
   const ask = async (): Promise<string | undefined> => {
     const { controllerId = -1 } = await cluster.sendToAny(METADATA, metadataRequest([]))
@@ -161,7 +166,10 @@ export async function createsForProducers(cluster: Cluster): Promise<boolean | u
 }
 
 /** Asks any broker for a topic's configs, with retries. Throws BrokerRefusedError. */
-export function describeTopicConfigs(cluster: Cluster, topic: string): Promise<TopicConfigs> {
+export function describeTopicConfigs(
+  cluster: Cluster,
+  topic: string,
+): Promise<DescribedTopicConfigs> {
   return cluster.retrying(() => describeOnce(cluster, topic))
 }
 
@@ -172,7 +180,7 @@ export function describeTopicConfigs(cluster: Cluster, topic: string): Promise<T
 export function configsIfDescribed(
   cluster: Cluster,
   topic: string,
-): Promise<TopicConfigs | undefined> {
+): Promise<DescribedTopicConfigs | undefined> {
   return describeTopicConfigs(cluster, topic).catch((error: unknown) => {
     if (error instanceof BrokerRefusedError && !isRetriable(error)) return undefined
     throw error
@@ -183,10 +191,10 @@ export function configsIfDescribed(
  * Asks once for a topic's configs, for a caller that can do without them. Returns undefined after
  * any failure of the cluster.
  */
-export function configsIfAtHand(
+export function configsWithoutRetry(
   cluster: Cluster,
   topic: string,
-): Promise<TopicConfigs | undefined> {
+): Promise<DescribedTopicConfigs | undefined> {
   return describeOnce(cluster, topic).catch((error: unknown) => void clusterError(error))
 }
 
@@ -199,16 +207,16 @@ export function configsIfAtHand(
 export async function awaitTopicConfigs(
   cluster: Cluster,
   topic: string,
-  before: TopicConfigs,
-  changes: ConfigChanges,
-): Promise<TopicConfigs> {
-  const hasArrived = ({ own, effective }: TopicConfigs): boolean =>
+  before: DescribedTopicConfigs,
+  changes: TopicConfigChanges,
+): Promise<DescribedTopicConfigs> {
+  const hasArrived = ({ own, effective }: DescribedTopicConfigs): boolean =>
     Object.keys(changes).some((name) => own[name] !== before.own[name]) ||
     Object.entries(changes).every(([name, value]) =>
       value === null ? own[name] === undefined : isSameConfig(value, effective[name]),
     )
   const { min, max } = ARRIVAL_MS
-  const retries = new Retries(Math.max(min, Math.min(max, cluster.settings.retryTimeoutMs)))
+  const retries = new RetryBackoff(Math.max(min, Math.min(max, cluster.settings.retryTimeoutMs)))
   do {
     const arrived = await cluster.retrying(async () => {
       const { partitions } = await cluster.currentLeadersOf(topic)
@@ -227,7 +235,7 @@ async function describeOnce(
   cluster: Cluster,
   topic: string,
   broker?: number,
-): Promise<TopicConfigs> {
+): Promise<DescribedTopicConfigs> {
   const request = topicConfigsRequest([topic])
   const { results } = await (broker === undefined
     ? cluster.sendToAny(DESCRIBE_CONFIGS, request)
@@ -240,7 +248,7 @@ async function describeOnce(
   return configsIn(results[0]?.configs ?? [])
 }
 
-function configsIn(all: readonly CreatableTopicConfigs[]): TopicConfigs {
+function configsIn(all: readonly CreatableTopicConfigs[]): DescribedTopicConfigs {
   const valuesOf = (configs: typeof all): ConfigProperties =>
     Object.fromEntries(
       configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])),

@@ -5,15 +5,15 @@ import { nextTurn, performance } from '../base/platform/timers.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { Cluster } from './cluster.ts'
 import { FETCH_BY_ID } from './exchanges.ts'
-import { isOfCluster } from './refusal.ts'
-import type { CopyEnd, Responses } from './replica-fetcher/fetch-session-handler.ts'
+import { isClusterError } from './refusal.ts'
+import type { FetchPosition, PartitionResponses } from './replica-fetcher/fetch-session-handler.ts'
 import { leaderRanges } from './replica-fetcher/leader-ranges.ts'
 import type { LeaderRange } from './replica-fetcher/partition-copy.ts'
 import { fetchCopies } from './replica-fetcher/replica-fetch.ts'
 import { RequestBatcher } from './request-batcher.ts'
-import type { TopicPartition } from './topic-partition.ts'
+import type { ClusterPartition } from './topic-partition.ts'
 
-export type Isolation = 'read_uncommitted' | 'read_committed'
+export type FetchIsolation = 'read_uncommitted' | 'read_committed'
 
 /** The size limit of one fetch response, which its partitions share. */
 const FETCH_BYTES = 4 * 1024 * 1024
@@ -21,7 +21,7 @@ const FETCH_BYTES = 4 * 1024 * 1024
  * The memory budget for the buffered responses of all partitions that are being read at once. They
  * mostly fetch one at a time.
  */
-const HELD_BYTES = 16 * 1024 * 1024
+const BUFFER_BYTES = 16 * 1024 * 1024
 /**
  * The smallest fetch size of a partition, which holds a batch of a producer's default size. A
  * larger batch is returned when its partition is the first of a request.
@@ -69,8 +69,8 @@ export interface Fetched {
 }
 
 /** One partition's fetch, which waits to be sent in a request to its leader. */
-interface Wish extends FetchStart {
-  readonly from: TopicPartition
+interface PartitionFetch extends FetchStart {
+  readonly from: ClusterPartition
   readonly leaderEpoch: number
 }
 
@@ -79,13 +79,16 @@ interface Wish extends FetchStart {
  * partitions that want records from it.
  */
 export class TopicFetcher {
-  readonly isolation: Isolation
+  readonly isolation: FetchIsolation
   /** A callback that a reader calls when its response has arrived. */
   readonly onArrival: () => void
   /** The readers that currently buffer responses, and so share {@link BUFFER_BYTES}. */
   readonly readers = new Set<object>()
   readonly #cluster: Cluster
-  readonly #requests: RequestBatcher<Wish, ReadonlyMap<Wish, Fetched> | KafkatsError>
+  readonly #requests: RequestBatcher<
+    PartitionFetch,
+    ReadonlyMap<PartitionFetch, Fetched> | KafkatsError
+  >
   /**
    * The sequence number of the last response that began with a partition's records, keyed by the
    * partition's name.
@@ -93,14 +96,18 @@ export class TopicFetcher {
   readonly #servedIn = new Map<string, number>()
   #responseCount = 0
 
-  constructor(cluster: Cluster, isolation: Isolation, onArrival: () => void = () => undefined) {
+  constructor(
+    cluster: Cluster,
+    isolation: FetchIsolation,
+    onArrival: () => void = () => undefined,
+  ) {
     this.#cluster = cluster
     this.isolation = isolation
     this.onArrival = onArrival
     this.#requests = new RequestBatcher({
-      send: (leader, wishes) =>
-        this.#send(leader, wishes).catch((error: unknown) => {
-          if (isOfCluster(error)) return error
+      send: (leader, partitionFetches) =>
+        this.#send(leader, partitionFetches).catch((error: unknown) => {
+          if (isClusterError(error)) return error
           throw error
         }),
       keyOf: ({ from }) => from.name,
@@ -114,12 +121,12 @@ export class TopicFetcher {
    * Fetches one partition from its leader. Throws BrokerRefusedError and BrokerUnreachableError
    * when retries have not helped.
    */
-  fetch(from: TopicPartition, start: FetchStart): Promise<Fetched> {
+  fetch(from: ClusterPartition, start: FetchStart): Promise<Fetched> {
     return from.atLeader(async ({ leader, leaderEpoch }) => {
-      const wish = { ...start, from, leaderEpoch }
-      const response = await this.#requests.send(leader, wish)
+      const partitionFetch = { ...start, from, leaderEpoch }
+      const response = await this.#requests.send(leader, partitionFetch)
       if (response instanceof KafkatsError) throw response
-      const fetched = response?.get(wish)
+      const fetched = response?.get(partitionFetch)
       if (fetched?.data.errorCode === ERROR_CODES.NONE) return fetched
       if (fetched?.data.errorCode !== ERROR_CODES.OFFSET_OUT_OF_RANGE) {
         throw from.refused(fetched?.data.errorCode, 'returns no records of')
@@ -134,28 +141,34 @@ export class TopicFetcher {
     })
   }
 
-  async #send(leader: number, wishes: readonly Wish[]): Promise<ReadonlyMap<Wish, Fetched>> {
+  async #send(
+    leader: number,
+    partitionFetches: readonly PartitionFetch[],
+  ): Promise<ReadonlyMap<PartitionFetch, Fetched>> {
     const version = await this.#cluster.reach(leader, FETCH_BY_ID)
     // A leader fills its response in request order, and exceeds the limits only for the first batch, so the partitions take turns in front.
-    const servedIn = ({ from }: Wish): number => this.#servedIn.get(from.name) ?? 0
-    const inOrder = wishes.toSorted((a, b) => servedIn(a) - servedIn(b))
+    const servedIn = ({ from }: PartitionFetch): number => this.#servedIn.get(from.name) ?? 0
+    const inOrder = partitionFetches.toSorted((a, b) => servedIn(a) - servedIn(b))
     const responses = await this.#unthrottled(
       leader,
-      inOrder.map((wish) => endOf(wish, version)),
-      wishes.reduce((most, { leastBytes = 0 }) => Math.max(most, leastBytes), MIN_SHARE_BYTES),
+      inOrder.map((partitionFetch) => fetchPositionOf(partitionFetch, version)),
+      partitionFetches.reduce(
+        (most, { leastBytes = 0 }) => Math.max(most, leastBytes),
+        MIN_SHARE_BYTES,
+      ),
     )
     const filled = responses.filter((data) => recordsOf(data) !== undefined)
-    const fetched = new Map<Wish, Fetched>()
-    for (const [index, wish] of inOrder.entries()) {
+    const fetched = new Map<PartitionFetch, Fetched>()
+    for (const [index, partitionFetch] of inOrder.entries()) {
       const data = responses[index]
       if (data === undefined) continue
       const records = recordsOf(data)
-      if (data === filled[0]) this.#servedIn.set(wish.from.name, ++this.#responseCount)
+      if (data === filled[0]) this.#servedIn.set(partitionFetch.from.name, ++this.#responseCount)
       // A part of a shared response is copied, because it would keep the whole response in memory.
       const own = records !== undefined && filled.length > 1 ? Buffer.from(records) : records
-      fetched.set(wish, {
+      fetched.set(partitionFetch, {
         data: { ...data, records: own ?? null },
-        leaderEpoch: wish.leaderEpoch,
+        leaderEpoch: partitionFetch.leaderEpoch,
         mayBeCut: (filled[0] ?? data) !== data,
       })
     }
@@ -168,10 +181,10 @@ export class TopicFetcher {
    */
   async #unthrottled(
     leader: number,
-    ends: readonly CopyEnd[],
+    ends: readonly FetchPosition[],
     leastBytes: number,
-  ): Promise<Responses> {
-    const share = Math.floor(Math.min(FETCH_BYTES / ends.length, HELD_BYTES / this.readers.size))
+  ): Promise<PartitionResponses> {
+    const share = Math.floor(Math.min(FETCH_BYTES / ends.length, BUFFER_BYTES / this.readers.size))
     const limits = {
       maxWaitMs: Math.min(WAIT_MS, Math.floor(this.#cluster.settings.requestTimeoutMs / 2)),
       maxBytes: FETCH_BYTES,
@@ -183,7 +196,8 @@ export class TopicFetcher {
       try {
         return await fetchCopies(this.#cluster, leader, ends, limits)
       } catch (error) {
-        const isThrottled = isOfCluster(error) && error.kafkaError === 'THROTTLING_QUOTA_EXCEEDED'
+        const isThrottled =
+          isClusterError(error) && error.kafkaError === 'THROTTLING_QUOTA_EXCEEDED'
         if (!isThrottled || performance.now() > giveUpAt) throw error
       }
     }
@@ -199,8 +213,8 @@ function recordsOf(data: PartitionData | undefined): Buffer | undefined {
  * the leader is too old for them.
  * @param version the highest version of Fetch that the leader serves
  */
-function endOf(wish: Wish, version: number): CopyEnd {
-  const { from, leaderEpoch, agreedEpoch = leaderEpoch, lastEpoch = agreedEpoch } = wish
+function fetchPositionOf(partitionFetch: PartitionFetch, version: number): FetchPosition {
+  const { from, leaderEpoch, agreedEpoch = leaderEpoch, lastEpoch = agreedEpoch } = partitionFetch
   const hasEpochs = version >= EPOCHS_VERSION
   const hasId = version >= FETCH_BY_ID.firstVersion && from.topicId !== ZERO_UUID
   return {
@@ -208,7 +222,7 @@ function endOf(wish: Wish, version: number): CopyEnd {
     topicName: hasId ? undefined : from.topic,
     partition: from.partition,
     leaderEpoch: hasEpochs ? leaderEpoch : -1,
-    fetchOffset: wish.offset,
+    fetchOffset: partitionFetch.offset,
     lastFetchedEpoch: hasEpochs && agreedEpoch !== leaderEpoch ? lastEpoch : -1,
     logStartOffset: -1n,
   }

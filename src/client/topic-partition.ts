@@ -3,19 +3,19 @@ import { errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { refusal, TopicGoneError } from './refusal.ts'
-import { type LedPartition, NO_LEADER, type TopicLeaders } from './topic-leaders.ts'
+import { type PartitionLeader, LEADERLESS, type TopicLeaders } from './topic-leaders.ts'
 
 /**
  * One partition of a topic in a running cluster. The object caches the partition's leader, and
  * looks it up again after a failed request.
  */
-export class TopicPartition {
+export class ClusterPartition {
   readonly #cluster: Cluster
   readonly name: string
   readonly topic: string
   readonly topicId: string
   readonly partition: number
-  #led: LedPartition
+  #leader: PartitionLeader
 
   constructor(cluster: Cluster, topic: string, partition: number, leaders: TopicLeaders) {
     this.#cluster = cluster
@@ -23,18 +23,18 @@ export class TopicPartition {
     this.topic = topic
     this.topicId = leaders.topicId
     this.partition = partition
-    this.#led = leaders.partitions[partition] ?? NO_LEADER
+    this.#leader = leaders.partitions[partition] ?? LEADERLESS
   }
 
   /**
    * Looks up the leader, without retries. Throws TopicGoneError if the topic has been replaced by
    * another of the same name.
    */
-  async currentLeader(): Promise<LedPartition> {
+  async currentLeader(): Promise<PartitionLeader> {
     const { topicId, partitions } = await this.#cluster.currentLeadersOf(this.topic)
     if (topicId !== this.topicId && ![topicId, this.topicId].includes(ZERO_UUID))
       throw new TopicGoneError(this.#cluster.bootstrap, this.topic)
-    return partitions[this.partition] ?? NO_LEADER
+    return partitions[this.partition] ?? LEADERLESS
   }
 
   /**
@@ -42,16 +42,17 @@ export class TopicPartition {
    * leads then.
    */
   atLeader<T>(
-    attempt: (led: LedPartition) => Promise<T>,
+    attempt: (led: PartitionLeader) => Promise<T>,
     mayRepeat: () => boolean = () => true,
   ): Promise<T> {
     const once = async (): Promise<T> => {
-      if (this.#led.leader < 0) this.#led = await this.currentLeader()
-      if (this.#led.leader < 0) throw refusal('LEADER_NOT_AVAILABLE', `${this.name} has no leader`)
+      if (this.#leader.leader < 0) this.#leader = await this.currentLeader()
+      if (this.#leader.leader < 0)
+        throw refusal('LEADER_NOT_AVAILABLE', `${this.name} has no leader`)
       try {
-        return await attempt(this.#led)
+        return await attempt(this.#leader)
       } catch (error) {
-        this.#led = NO_LEADER
+        this.#leader = LEADERLESS
         throw error
       }
     }
@@ -90,7 +91,7 @@ export async function partitionsOfTopic(
     partition,
     create = false,
   }: { readonly partition?: number | undefined; readonly create?: boolean } = {},
-): Promise<TopicPartition[]> {
+): Promise<ClusterPartition[]> {
   const leaders = await cluster.leadersOf(topic, { create })
   if (partition !== undefined && leaders.partitions[partition] === undefined) {
     throw refusal(
@@ -99,6 +100,6 @@ export async function partitionsOfTopic(
     )
   }
   return leaders.partitions
-    .map((_, index) => new TopicPartition(cluster, topic, index, leaders))
+    .map((_, index) => new ClusterPartition(cluster, topic, index, leaders))
     .filter((each) => partition === undefined || each.partition === partition)
 }

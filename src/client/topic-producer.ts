@@ -3,11 +3,11 @@ import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { nextTurn, performance } from '../base/platform/timers.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
-import { isTooLarge } from '../records/input-place.ts'
+import { isBatchTooLargeError } from '../records/input-place.ts'
 import { type Cluster, MAX_IN_FLIGHT, reworded } from './cluster.ts'
 import { PRODUCE } from './exchanges.ts'
 import { RequestBatcher } from './request-batcher.ts'
-import type { TopicPartition } from './topic-partition.ts'
+import type { ClusterPartition } from './topic-partition.ts'
 
 /**
  * The size limit of a request, which is librdkafka's default for `max.request.size`. Services such
@@ -56,7 +56,7 @@ export interface OutgoingBatch {
   readonly split: (maxBytes?: number) => readonly OutgoingBatch[] | undefined
 }
 
-export interface PartitionProducer {
+export interface PartitionSendQueue {
   readonly name: string
   /** Queues a batch. */
   readonly send: (batch: OutgoingBatch) => void
@@ -69,7 +69,7 @@ export interface PartitionProducer {
 type Outcome = Map<number, PartitionProduceResponse> | Error
 
 interface QueuedBatch extends OutgoingBatch {
-  readonly to: TopicPartition
+  readonly to: ClusterPartition
   /**
    * The outcome of the request that carries the batch; undefined while the batch is in no request.
    */
@@ -118,7 +118,7 @@ export class TopicProducer {
   }
 
   /** Creates the send queue of a partition. Call it once for each partition. */
-  to(to: TopicPartition): PartitionProducer {
+  to(to: ClusterPartition): PartitionSendQueue {
     const queue: QueuedBatch[] = []
     return {
       name: to.name,
@@ -129,7 +129,7 @@ export class TopicProducer {
     }
   }
 
-  #queued(batch: OutgoingBatch, to: TopicPartition, mayHaveArrived: boolean): QueuedBatch {
+  #queued(batch: OutgoingBatch, to: ClusterPartition, mayHaveArrived: boolean): QueuedBatch {
     const { bytes, onAppended, explain, split } = batch
     this.#queuedBytes += bytes.length
     return { to, bytes, onAppended, explain, split, mayHaveArrived }
@@ -150,7 +150,7 @@ export class TopicProducer {
     throw withDoubt(this.#failure.error, this.#inDoubt)
   }
 
-  async #sendAll(to: TopicPartition, queue: QueuedBatch[]): Promise<void> {
+  async #sendAll(to: ClusterPartition, queue: QueuedBatch[]): Promise<void> {
     // The window is the number of batches in flight. A leader refuses a gap in the sequence only if
     // it knows the producer, so batches are pipelined only after one has just been acknowledged.
     let window = 1
@@ -178,7 +178,7 @@ export class TopicProducer {
           this.#release(queue.splice(0, 1))
           if (this.#isIdempotent) window = MAX_IN_FLIGHT
         } catch (error) {
-          if (!isTooLarge(error) || !this.#split(queue, first)) throw error
+          if (!isBatchTooLargeError(error) || !this.#split(queue, first)) throw error
         }
       }
     } catch (error) {
@@ -262,7 +262,7 @@ function withDoubt(error: unknown, inDoubt: readonly string[]): unknown {
  * Returns the error for a refused batch, with the broker's message. Since Kafka 2.4 the response
  * names the records that it refuses (KIP-467).
  */
-function refusalOf(to: TopicPartition, response: PartitionProduceResponse | undefined): Error {
+function refusalOf(to: ClusterPartition, response: PartitionProduceResponse | undefined): Error {
   const {
     message: fact,
     kafkaError,

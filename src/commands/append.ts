@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { appendRequestOf } from '../cli/append-request.ts'
-import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
+import { AppendCommand, type AppendCommandResult } from '../cli/base/append-command.ts'
 import { appendFlags, batchFlags, writeFlags } from '../cli/flags/append.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { threadsFlag } from '../cli/flags/common.ts'
@@ -97,7 +97,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     ...clusterFlags,
   }
 
-  override async run(): Promise<AppendResult> {
+  override async run(): Promise<AppendCommandResult> {
     const { argv, flags } = await this.parse(Append)
     this.codecPool = openCodecPool(flags.threads)
     const { context } = this

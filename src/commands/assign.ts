@@ -4,7 +4,7 @@ import {
   ASSIGNOR_NAMES,
   simulate,
   type GroupChange,
-  type GroupProtocol,
+  type RebalanceProtocol,
 } from '../operations/assign/simulation.ts'
 import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -77,7 +77,7 @@ assigns them with uniform or range. A round is one rebalance, or one heartbeat o
 
   override async run(): Promise<readonly StepResult[]> {
     const { flags } = await this.parse(Assign)
-    const protocol = flags.protocol as GroupProtocol
+    const protocol = flags.protocol as RebalanceProtocol
     const names = ASSIGNOR_NAMES[protocol]
     const typed = flags.assignor ?? names[0] ?? ''
     const assignor = nameLike(typed, names) ?? typed

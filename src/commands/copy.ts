@@ -122,7 +122,7 @@ rest. The same command would send everything again.`
       copyEach(
         sources,
         { path: destination },
-        { signal: this.interruption.hold(), onNote: (text) => this.note(text) },
+        { signal: this.interruption.deferSignals(), onNote: (text) => this.note(text) },
         async (source, listed, to) => {
           const copied = await copyPartition(source.onListing?.(listed) ?? source, to, {
             ...reading,

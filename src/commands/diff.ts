@@ -10,10 +10,10 @@ import {
   divergedInPair,
   type DivergedPair,
 } from '../operations/diff/diverged-pairs.ts'
-import { diffOf, withReplicas } from '../operations/diff/replica-pairs.ts'
+import { diffOf, narrowToReplica } from '../operations/diff/replica-pairs.ts'
 import { clusterDiffOf, type PartitionStates } from '../operations/diff/replica-states.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
-import { diffText, matchHintText, rootDiffText } from '../render/summary/diff.ts'
+import { diffText, matchHintText, logDirDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import { repairCommand } from '../sources/hints.ts'
 import { damageInResult } from '../sources/omission.ts'
@@ -103,7 +103,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
   }
 
   async #comparePair(source: Source): Promise<PairResult> {
-    const pair = withReplicas(source)
+    const pair = narrowToReplica(source)
     const found = await withOperationProgress('Comparing', (progress) => diffOf(pair, progress))
     const all = 'partitions' in found ? found.partitions : [found]
     if (all.some((each) => 'damage' in each && each.damage.length > 0))
@@ -118,7 +118,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
       this.partitionError(partition, error),
     )
     const { tableWidth: width, color } = this
-    this.print(rootDiffText(found.partitions, { width, color }))
+    this.print(logDirDiffText(found.partitions, { width, color }))
     this.#printMatchHint(source, () => divergedInPair(source, pair.chosen, found))
     return [...found.partitions, ...failed]
   }

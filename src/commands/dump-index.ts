@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { plural } from '../render/format.ts'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import type { Dumped } from '../operations/dump/held-partition.ts'
+import type { DumpEvent } from '../operations/dump/held-partition.ts'
 import {
   dumpIndexes,
   type IndexDump,
@@ -74,14 +74,14 @@ that a broker preallocated are ignored.`
     const source = await this.open(argv, flags)
     const { format, check } = flags
     const types = flags.type === undefined ? INDEX_TYPES : [flags.type]
-    await this.printPieces(this.#pieces(source, { types, check }, format), format)
+    await this.printDump(this.#dumpParts(source, { types, check }, format), format)
   }
 
-  *#pieces(
+  *#dumpParts(
     source: Source,
     options: IndexDumpOptions,
     format: Format,
-  ): Generator<Dumped, void, void> {
+  ): Generator<DumpEvent, void, void> {
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0, failures: 0 }
     const setDamaged = (): void =>
       this.omissions.add(
@@ -89,7 +89,7 @@ that a broker preallocated are ignored.`
           `the check found ${plural(total.problems, 'problem')} in ${plural(total.damaged, 'segment')}`,
         ),
       )
-    function* render(dump: IndexDump): Generator<Dumped, void, void> {
+    function* render(dump: IndexDump): Generator<DumpEvent, void, void> {
       const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}
       if (total.segments++ > 0 && format === 'text') yield { kind: 'text', text: '\n' }
       total.entries += checkedEntries

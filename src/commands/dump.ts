@@ -6,13 +6,13 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { dumpSource } from '../operations/dump/source.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { ndjsonFormat } from '../render/dump/ndjson.ts'
-import { textFormat } from '../render/dump/text.ts'
+import { textDumpFormat } from '../render/dump/text.ts'
 import { dumpRulesOf } from '../storage/index.ts'
 import { batchRangeFlags, emptyRangeNote } from '../cli/flags/range.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
 import { loadDecoders } from '../formats/decode/decoding.ts'
 
-const FORMATS = { text: textFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } as const
+const FORMATS = { text: textDumpFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } as const
 
 export default class Dump extends DumpCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
@@ -126,6 +126,6 @@ decode other records as "kafkats read" does, and imply --print-data-log.`
       range: Object.values(range).some((end) => end !== undefined) ? range : undefined,
       separator: flags.format === 'text' ? '\n' : '',
     }
-    await this.printPieces(dumpSource(source, FORMATS[flags.format], options), flags.format)
+    await this.printDump(dumpSource(source, FORMATS[flags.format], options), flags.format)
   }
 }

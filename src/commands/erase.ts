@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { RepairCommand } from '../cli/base/repair-command.ts'
 import { encodingFlags, encodingsOf, timeFlag } from '../cli/flags/common.ts'
-import { filterFlags, filterOf } from '../cli/flags/filter.ts'
+import { filterFlags, recordFilterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { emptyError } from '../cli/flags/roles.ts'
@@ -18,15 +18,15 @@ import { erasureText } from '../render/repair/erasure.ts'
 import { pairDecoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
 import { asksFirst } from '../cli/question.ts'
-import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
+import { runOnEachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-terms.ts'
-import type { Condition } from '../sources/read/where/condition-syntax.ts'
+import type { WhereCondition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import {
   earlierPartitions,
-  setAsideWithoutPartition,
+  retiredDirsWithoutTarget,
 } from '../operations/repair/erase-set-aside.ts'
 import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { survey } from '../sources/locate/survey.ts'
@@ -99,7 +99,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     const paths = argv as string[]
     const selection = {
       offsets: (flags.offset ?? []).flatMap((text) => text.split(',')).map(parseRange),
-      filter: filterOf(flags, encodingsOf(flags)),
+      filter: recordFilterOf(flags, encodingsOf(flags)),
       startTimestamp: flags.timestamp,
       endTimestamp: flags['until-timestamp'],
     }
@@ -119,9 +119,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     const earlier = earlierPartitions(source, selection.offsets.length > 0)
     const targets = [...new Map([...own, ...earlier].map((each) => [each.dir, each])).values()]
     survey(source, 'erased', {
-      needs: [
-        { isNeeded: (it) => it.whereabouts.kind === 'other-directory' && source.chooses(it) },
-      ],
+      needs: [{ isNeeded: (it) => it.location.kind === 'other-directory' && source.chooses(it) }],
       needsEveryReplica: true,
       takesEarlier: true,
       otherwise: 'to erase only from some partitions, name their directories',
@@ -129,8 +127,11 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     source.omissions.refuse()
     const onNote = (text: string): void => this.note(text)
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
-    const setAside = setAsideWithoutPartition(source, targets)
-    const erasures = await prepareErasures(targets, selection, options, { ...reading, setAside })
+    const retired = retiredDirsWithoutTarget(source, targets)
+    const erasures = await prepareErasures(targets, selection, options, {
+      ...reading,
+      retiredDirs: retired,
+    })
     const layout = this.layoutOf(flags)
     const asks = asksFirst(flags)
     if (!options.dryRun && (asks || erasures.length > 1)) {
@@ -148,7 +149,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     }
     try {
       return await this.printFailures((observers) =>
-        eachPartition(paths, erasures, erase, observers),
+        runOnEachPartition(paths, erasures, erase, observers),
       )
     } finally {
       if (done.length > 0) this.print(erasureText(done, layout))
@@ -159,7 +160,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
   }
 }
 
-function hasEmptyPattern({ expression }: Condition): boolean {
+function hasEmptyPattern({ expression }: WhereCondition): boolean {
   return termsOf(expression).some(
     ({ comparison }) =>
       comparison.kind === '~' && comparison.pattern.source === new RegExp('').source,

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { RecordsCommand } from '../cli/base/records-command.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
-import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
+import { columnFlags, columnOptionsOf } from '../cli/flags/columns.ts'
 import { encodingFlags, threadsFlag } from '../cli/flags/common.ts'
 import { pairDecoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
@@ -131,7 +131,7 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
         '--json and the records cannot share stdout: give --output FILE',
       )
     }
-    const columns = columnsOf(flags, format)
+    const columns = columnOptionsOf(flags, format)
     if (format === 'parquet' && (flags.key ?? flags.header) === undefined)
       this.noteUnused(
         Object.keys(encodingFlags),
@@ -161,7 +161,7 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       decoders,
       progress: { text: 'Exporting', isHidden: isHidden || !hasFirstPass },
       isParquet: format === 'parquet',
-      isResumed: resume && output?.isBegun === true,
+      isResumed: resume && output?.hasFileToResume === true,
     })
     try {
       const { sources, findDeclaredType } = records

@@ -1,20 +1,20 @@
 import { Args, Flags } from '@oclif/core'
-import { RootCommand } from '../cli/base/root-command.ts'
+import { LogDirCommand } from '../cli/base/root-command.ts'
 import type { CommandLine } from '../cli/flags/roles.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { Output } from '../cli/output.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { groupsReading, type GroupSummary, listGroups } from '../operations/summary/groups.ts'
+import { groupsReading, type GroupSummary, listStoredGroups } from '../operations/summary/groups.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'
 import { offsetsCsv } from '../operations/groups/offsets-file.ts'
 import { DryRunDisk } from '../sources/dry-run/disk.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
-import { notedNodeOf } from '../sources/locate/survey.ts'
+import { surveyedNodeOf } from '../sources/locate/survey.ts'
 
-export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
+export default class Groups extends LogDirCommand<readonly GroupSummary[] | OffsetReset> {
   static override summary = 'List consumer groups with their lag, or reset their offsets.'
   static override description = `Lists the classic, consumer, share and streams groups of a log directory, with \
 their members and committed offsets. It reads __consumer_offsets and __share_group_state as a coordinator does at \
@@ -83,18 +83,18 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
       this.note('--group overrides --all-groups, so the other groups are left out')
     }
     if (flags['reset-offsets']) {
-      const beforeChange = (): void => void this.interruption.hold()
+      const beforeChange = (): void => void this.interruption.deferSignals()
       const request = { ...resetRequestOf(flags, nowOf(flags.now)), beforeChange }
       source.requireOneNode()
       const made =
         connection === undefined
-          ? resetOffsets(notedNodeOf(source), request)
+          ? resetOffsets(surveyedNodeOf(source), request)
           : await (
               await import('../operations/cluster/reset-offsets.ts')
             ).resetOffsetsInCluster(connection, request, {
               onError: (error) => this.reportError(error),
             })
-      const reset = { ...made, notes: made.notes.map((text) => source.shown(text)) }
+      const reset = { ...made, notes: made.notes.map((text) => source.toDisplayText(text)) }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.tableWidth, color: this.color }))
       // Groups that read the same partition get the same note about it, which `note` prints only
@@ -109,16 +109,16 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
         const topics = topicChoicesOf(flags.topic)
         const all =
           connection === undefined
-            ? await listGroups(source, { ...options, now }, { groupIds: ids, topics })
+            ? await listStoredGroups(source, { ...options, now }, { groupIds: ids, topics })
             : await (
                 await import('../operations/cluster/summary/groups.ts')
               ).groupsOfCluster(connection, { ...options, only: ids })
         return groupsReading(ids?.map((id) => groupNamed(all, id)) ?? all, topics)
       },
-      (shown) =>
+      (groups) =>
         ids === undefined
-          ? groupsText(shown, { width, color })
-          : shown.map((group) => groupText(group, { width, color })).join('\n'),
+          ? groupsText(groups, { width, color })
+          : groups.map((group) => groupText(group, { width, color })).join('\n'),
     )
   }
 

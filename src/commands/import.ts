@@ -1,11 +1,11 @@
 import { Args, Flags } from '@oclif/core'
-import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
+import { AppendCommand, type AppendCommandResult } from '../cli/base/append-command.ts'
 import type { ErrorJson } from '../sources/error-json.ts'
 import {
   appendFlags,
   appendTargetOf,
   batchFlags,
-  folderOptionsOf,
+  dirOptionsOf,
   writeFlags,
 } from '../cli/flags/append.ts'
 import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
@@ -20,7 +20,7 @@ import { plural } from '../render/format.ts'
 import { previewText } from '../render/import-text.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
-export type ImportResult = AppendResult | ImportDryRun | { readonly error: ErrorJson }
+export type ImportResult = AppendCommandResult | ImportDryRun | { readonly error: ErrorJson }
 
 export default class Import extends AppendCommand<ImportResult> {
   static override enableJsonFlag = true
@@ -104,9 +104,11 @@ batches are kept and reported. If the import of a file into a directory is kille
     this.codecPool = openCodecPool(flags.threads)
     const [dir, ...inputs] = argv.map(String)
     const isToDirectory = dir !== undefined && clusterTargetOf(flags) === undefined
-    const journalKey = isToDirectory ? this.beginAgain('import', dir, inputs, flags) : undefined
-    const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
-    const writing = folderOptionsOf('import', flags)
+    const journalKey = isToDirectory
+      ? this.rollBackEarlierRun('import', dir, inputs, flags)
+      : undefined
+    const target = appendTargetOf(argv.map(String), flags, { acceptsLogDir: true })
+    const writing = dirOptionsOf('import', flags)
     const partitioner =
       flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
     const encoding = await schemaEncodingOf(flags, target, this.context.onNote)

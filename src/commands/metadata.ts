@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { RootCommand } from '../cli/base/root-command.ts'
+import { LogDirCommand } from '../cli/base/root-command.ts'
 import { connectionOf, controllerFlags } from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -14,7 +14,7 @@ import { metadataText } from '../render/summary/metadata.ts'
 import { storedMetadata } from '../operations/summary/stored-metadata.ts'
 import { isFileOnDisk, isInStore } from '../sources/mount/store-paths.ts'
 
-export default class Metadata extends RootCommand<MetadataSummary> {
+export default class Metadata extends LogDirCommand<MetadataSummary> {
   static override enableJsonFlag = true
   static override summary =
     'Show the nodes and partitions of a cluster, as its controllers know them.'

@@ -5,8 +5,8 @@ import { sizeFlag } from '../cli/flags/common.ts'
 import { parseRetention } from '../cli/flags/parse.ts'
 import { withProgress } from '../cli/progress.ts'
 import type { MirrorResult } from '../mirror/mirror.ts'
-import { requireDataRoot } from '../sources/locate/data-root.ts'
-import { lossesInRoot } from '../sources/losses/root-losses.ts'
+import { requireLogDir } from '../sources/locate/data-root.ts'
+import { lossesInLogDir } from '../sources/losses/root-losses.ts'
 import { mirrorText } from '../render/mirror-text.ts'
 import { withSignal } from '../cli/signals.ts'
 import { diskFileSystem } from '../storage/index.ts'
@@ -94,7 +94,7 @@ the mirror was last complete, and what it lacks.`
     const { args, flags } = await this.parse(Mirror)
     this.isEndless = !flags.once
     const target = connectionOf(flags['bootstrap-server'], flags)
-    requireDataRoot(args.dir, diskFileSystem)
+    requireLogDir(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
     const options = {
       topics: flags.topic,
@@ -103,7 +103,7 @@ the mirror was last complete, and what it lacks.`
       keepMs: flags.keep,
       once: flags.once,
       bytesPerSecond: flags.rate,
-      findLosses: () => lossesInRoot(diskFileSystem, args.dir),
+      findLosses: () => lossesInLogDir(diskFileSystem, args.dir),
       onNote: (text: string) => this.noteEvent(text),
     }
     const run = (signal: AbortSignal): Promise<MirrorResult> =>
@@ -114,7 +114,7 @@ the mirror was last complete, and what it lacks.`
           )
     // A signal is the normal end of a mirror that keeps running. With --once it leaves the work
     // unfinished, so the command then ends with the signal's exit status.
-    const result = await (flags.once ? run(this.interruption.hold()) : withSignal(run))
+    const result = await (flags.once ? run(this.interruption.deferSignals()) : withSignal(run))
     this.interruption.signal.throwIfAborted()
     if (!flags.quiet) this.print(mirrorText(result, this.tableWidth))
     return result

@@ -1,6 +1,10 @@
 import { Args, Flags } from '@oclif/core'
-import { type PartitionOutcome, PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
+import { type InspectedPartition, PartitionsCommand } from '../cli/base/partitions-command.ts'
+import {
+  type ClusterConnectionOptions,
+  connectionInsteadOf,
+  summaryFlags,
+} from '../cli/flags/cluster.ts'
 import { parseTime } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { KafkatsError } from '../base/errors.ts'
@@ -107,10 +111,10 @@ remote.`
   }
 
   async #ofCluster(
-    connection: Connection,
+    connection: ClusterConnectionOptions,
     source: Source,
     timestamp: bigint | undefined,
-  ): Promise<readonly PartitionOutcome<PartitionOffsets>[]> {
+  ): Promise<readonly InspectedPartition<PartitionOffsets>[]> {
     const { offsetsOfCluster } = await import('../operations/cluster/summary/offsets.ts')
     const found = await offsetsOfCluster(connection, source, timestamp)
     return found.map(([partition, result]) =>

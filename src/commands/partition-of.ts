@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { ENCODINGS } from '../cli/flags/common.ts'
-import { decodeText } from '../formats/encoding.ts'
+import { decodeEncodedText } from '../formats/encoding.ts'
 import { HASH_NAMES, partitionByHash } from '../operations/append/key-hashes.ts'
 
 export interface PartitionOfKey {
@@ -48,7 +48,7 @@ export default class PartitionOf extends BaseCommand<PartitionOfKey> {
 
   override async run(): Promise<PartitionOfKey> {
     const { args, flags } = await this.parse(PartitionOf)
-    const key = decodeText(args.key, flags.encoding, 'the key')
+    const key = decodeEncodedText(args.key, flags.encoding, 'the key')
     const partition = partitionByHash(flags.partitioner, key, flags.partitions)
     this.print(`${partition}\n`)
     return { partition }

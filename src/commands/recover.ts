@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { join, resolve } from 'node:path'
 import { EXIT } from '../cli/base/base-command.ts'
 import { offsetFlag } from '../cli/flags/common.ts'
-import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
+import { MultiPartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { remoteFlags } from '../cli/flags/remote.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
@@ -18,25 +18,25 @@ import {
 } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { startErrors } from '../operations/repair/start-errors.ts'
-import { takeBackAt } from '../operations/repair/take-back.ts'
+import { rollBackAt } from '../operations/repair/take-back.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
 import { replacementText, salvageText } from '../render/repair/salvage.ts'
 import type { PartitionError } from '../sources/error-json.ts'
-import { eachPartition } from '../operations/repair/each.ts'
+import { runOnEachPartition } from '../operations/repair/each.ts'
 import { requireEmpty } from '../storage/index.ts'
 import type { PartitionPath } from '../sources/locate/resolve-path.ts'
 import { withConsent } from '../cli/question.ts'
 import { planRevival, type RevivalPlan } from '../operations/repair/quorum/plan.ts'
 import { type QuorumRevival, reviveQuorum } from '../operations/repair/quorum/revive.ts'
 import { revivalText } from '../render/repair/quorum.ts'
-import type { TextLength } from '../render/repair/result.ts'
+import type { RepairTextOptions } from '../render/repair/result.ts'
 import { damageInResult } from '../sources/omission.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 type Result = RepairResult | SalvageResult
 
-export default class Recover extends PartitionsRepairCommand<Result> {
+export default class Recover extends MultiPartitionRepairCommand<Result> {
   static override summary = 'Repair a partition as a broker does after a crash.'
   static override description = `Checks every batch from the recovery point on, truncates the log at the first \
 invalid one, and removes everything after it. It also finishes or undoes an interrupted compaction, and rebuilds \
@@ -121,7 +121,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   override async run(): Promise<Result | QuorumRevival | readonly (Result | PartitionError)[]> {
     const { argv, flags } = await this.parse(Recover)
 
-    const { salvage: folder, from } = flags
+    const { salvage: salvageDir, from } = flags
     // In a plain recovery, without --from or --only-voter, the only possible loss is the truncation
     // that the command was run for, so --yes accepts it.
     const isPlain = from === undefined && !flags['only-voter']
@@ -133,13 +133,13 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       onLoss: undefined,
       recoveryPoint: flags['recovery-point'],
     }
-    const takesLost = from !== undefined || (isPlain && folder === undefined)
+    const takesLost = from !== undefined || (isPlain && salvageDir === undefined)
     const paths = flags['take-back']
-      ? argv.filter((path) => takeBackAt(String(path), options, (text) => this.note(text)))
+      ? argv.filter((path) => rollBackAt(String(path), options, (text) => this.note(text)))
       : argv
     if (flags['take-back'] && paths.length === 0) return []
     const source = this.sourceOf(paths, { ...flags, takesLost }, options)
-    if (folder !== undefined) return this.#salvage(source, folder, options)
+    if (salvageDir !== undefined) return this.#salvage(source, salvageDir, options)
     const copies =
       from && (await this.open(from, flags, { skipsDamage: false, byNameOnly: () => true }))
     if (flags['only-voter'])
@@ -153,8 +153,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
           : refillEach(source, copies, options, observers),
       from && 'Repair the rest?',
     )
-    const errors = Array.from(startErrors(source, results), ([root, error]) =>
-      this.partitionError(root, error),
+    const errors = Array.from(startErrors(source, results), ([logDir, error]) =>
+      this.partitionError(logDir, error),
     )
     return errors.length === 0 ? results : [results, errors].flat()
   }
@@ -162,7 +162,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   async #revive(
     plan: RevivalPlan,
     options: RepairOptions,
-    layout: TextLength,
+    layout: RepairTextOptions,
   ): Promise<QuorumRevival> {
     const result = await withConsent(
       options.acceptLoss,
@@ -181,11 +181,11 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
    */
   async #salvage(
     source: Source,
-    folder: string,
+    salvageDir: string,
     options: RepairOptions,
   ): Promise<Result | readonly (Result | PartitionError)[]> {
     const { fs, paths } = source
-    requireEmpty(fs, folder)
+    requireEmpty(fs, salvageDir)
     survey(source, 'batches')
     const all = repairTargets(source)
     const named = new Set(paths.map((path) => resolve(path)))
@@ -200,16 +200,16 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const isOne = paths.length === 1 && targets[0] !== undefined && named.has(targets[0].dir)
     const usable: SalvageResult[] = []
     const salvage = (target: PartitionPath): SalvageResult => {
-      const to = isOne ? folder : join(folder, salvagedName(target))
+      const to = isOne ? salvageDir : join(salvageDir, salvagedName(target))
       const result = salvagePartition(target, to, options)
       this.print(salvageText(result))
       if (result.batches === 0 && result.lostBytes.length > 0)
-        this.omissions.add(damageInResult(`${target.shown} has no valid batch to salvage`))
+        this.omissions.add(damageInResult(`${target.displayPath} has no valid batch to salvage`))
       else if (!options.dryRun) usable.push(result)
       return result
     }
     const results = await this.printFailures((observers) =>
-      eachPartition(paths, targets, salvage, observers),
+      runOnEachPartition(paths, targets, salvage, observers),
     )
     if (usable.length > 0) this.print(replacementText(usable.map(replacementOf)))
     return results

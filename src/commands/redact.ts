@@ -59,7 +59,11 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
     }
     const source = await this.open(argv, flags, { skipsDamage: false })
     const { output, secret = randomBytes(32).toString('hex') } = flags
-    const copies = await redactSource(source, { output, secret, signal: this.interruption.hold() })
+    const copies = await redactSource(source, {
+      output,
+      secret,
+      signal: this.interruption.deferSignals(),
+    })
     this.print(redactText(copies))
     return copies
   }

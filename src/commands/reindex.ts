@@ -1,27 +1,27 @@
 import { Flags } from '@oclif/core'
 import { dirname, resolve } from 'node:path'
-import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
+import { MultiPartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { rootsBeside } from '../sources/start-checks/log-directories.ts'
+import { logDirsBeside } from '../sources/start-checks/log-directories.ts'
 import type { Source } from '../sources/locate/source.ts'
 import type { TopicIdSource } from '../sources/locate/topic-ids.ts'
 import { REINDEXING, reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
-  ensureIdentity,
+  refuseContradictingIds,
   type IdentityInLog,
   type IdentitySources,
-  rootWithoutIdentity,
-  withoutIdentity,
+  logDirWithoutIdentity,
+  missingIdentityError,
 } from '../operations/repair/identity.ts'
 import { ensureTopicId, needsTopicId } from '../operations/repair/side-files.ts'
 import { repairTargets } from '../operations/repair/target.ts'
-import { dataRootOf, diskFileSystem } from '../storage/index.ts'
+import { logDirOf, diskFileSystem } from '../storage/index.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import { repairEach } from '../operations/repair/each.ts'
 
-export default class Reindex extends PartitionsRepairCommand<RepairResult> {
+export default class Reindex extends MultiPartitionRepairCommand<RepairResult> {
   static override summary = 'Rebuild indexes, snapshots and damaged checkpoint files.'
   static override description = `Rebuilds the .index, .timeindex, .txnindex and .snapshot files from the logs, and \
 replaces those that differ or are missing. Logs are only read. If a log is damaged or has lost offsets, its indexes are \
@@ -77,27 +77,27 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     const ids = { nodeId: flags['node-id'], clusterId: flags['cluster-id'] }
     // The identity (the ids in meta.properties) belongs to a log directory, so it is enough to
     // check one partition of each.
-    const onePerRoot = [...new Map(targets.map((each) => [dirname(each.dir), each])).values()]
-    const identity = await identitySources(source, onePerRoot, ids)
+    const onePerLogDir = [...new Map(targets.map((each) => [dirname(each.dir), each])).values()]
+    const identity = await identitySources(source, onePerLogDir, ids)
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
-    const rootOf = isIdGiven
-      ? ({ dir }: RepairTarget): string | undefined => dataRootOf(diskFileSystem, dir)
+    const findLogDir = isIdGiven
+      ? ({ dir }: RepairTarget): string | undefined => logDirOf(diskFileSystem, dir)
       : (target: RepairTarget): string | undefined =>
-          rootWithoutIdentity(target, diskFileSystem, identity)
-    for (const root of new Set(
-      (isIdGiven ? targets : onePerRoot).flatMap((target) => rootOf(target) ?? []),
+          logDirWithoutIdentity(target, diskFileSystem, identity)
+    for (const logDir of new Set(
+      (isIdGiven ? targets : onePerLogDir).flatMap((target) => findLogDir(target) ?? []),
     )) {
-      ensureIdentity(diskFileSystem, root, identity)
+      refuseContradictingIds(diskFileSystem, logDir, identity)
     }
-    const roots = source.paths.filter(
+    const logDirs = source.paths.filter(
       (_, i) => source.topic === undefined && source.named[i]?.kind === 'data-root',
     )
-    const isRootNamed = roots.length > 0
-    const options = { ...given, ...topicIds, ...identity, isRootNamed }
+    const isLogDirNamed = logDirs.length > 0
+    const options = { ...given, ...topicIds, ...identity, isLogDirNamed }
     const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
       repairEach(source, options, reindexPartition, observers, { kind: REINDEXING }),
     )
-    const errors = this.#rootErrors(roots, options)
+    const errors = this.#logDirErrors(logDirs, options)
     return errors.length === 0 ? results : [results, errors].flat()
   }
 
@@ -105,9 +105,9 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
    * Returns an error for each named log directory that still lacks a usable `meta.properties`, so
    * that a broker would not start on it even after the repair.
    */
-  #rootErrors(paths: readonly string[], options: ReindexOptions): readonly PartitionError[] {
+  #logDirErrors(paths: readonly string[], options: ReindexOptions): readonly PartitionError[] {
     return paths.flatMap((path) => {
-      const error = withoutIdentity(options.fs, path, options)
+      const error = missingIdentityError(options.fs, path, options)
       return error === undefined ? [] : this.partitionError(path, error)
     })
   }
@@ -133,15 +133,15 @@ async function identitySources(
   targets: readonly RepairTarget[],
   ids: IdentitySources['ids'],
 ): Promise<IdentitySources> {
-  const roots = paths.map((path, i) =>
+  const logDirs = paths.map((path, i) =>
     named[i]?.kind === 'data-root' ? path : dirname(resolve(path)),
   )
   const isNeeded = targets.some(
-    (target) => rootWithoutIdentity(target, fs, { ids, roots }) !== undefined,
+    (target) => logDirWithoutIdentity(target, fs, { ids, logDirs }) !== undefined,
   )
-  if (!isNeeded) return { ids, roots }
+  if (!isNeeded) return { ids, logDirs }
   const { identityFromLog, nodesFromLog } = await import('../operations/repair/ids-from-log.ts')
-  const identityOf = (root: string): IdentityInLog | undefined =>
-    identityFromLog(root, rootsBeside(fs, root, roots))
-  return { ids, roots, identityOf, nodesOf: nodesFromLog }
+  const identityOf = (logDir: string): IdentityInLog | undefined =>
+    identityFromLog(logDir, logDirsBeside(fs, logDir, logDirs))
+  return { ids, logDirs, identityOf, nodesOf: nodesFromLog }
 }

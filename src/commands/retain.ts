@@ -12,7 +12,7 @@ import {
 import {
   dueTargets,
   ensureRoomForBackups,
-  keepsSpace,
+  freesNoSpace,
   planRetention,
   retainTarget,
   type RetentionOutcome,
@@ -20,16 +20,16 @@ import {
   retentionTargets,
 } from '../operations/repair/retain-all.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { eachPartition } from '../operations/repair/each.ts'
+import { runOnEachPartition } from '../operations/repair/each.ts'
 import {
   type PlannedRetention,
   refuseUnknownTopics,
-  retentionOutlook,
+  retentionImpact,
 } from '../operations/repair/retention-outlook.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
-import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
+import { remainingSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import type { Source } from '../sources/locate/source.ts'
 import { repairCommand } from '../sources/hints.ts'
@@ -96,7 +96,7 @@ log-start-offset-checkpoint.`
       settings: retentionSettings,
       repair: (target, known) => {
         const plan = retainPartition(target, known)
-        this.#noteOutlook([{ target, plan }], options)
+        this.#noteForecast([{ target, plan }], options)
         return plan
       },
     })
@@ -106,11 +106,11 @@ log-start-offset-checkpoint.`
    * Prints the warnings about what the planned retention will remove, and the notes on disk space
    * that it will not free.
    */
-  #noteOutlook(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
-    const outlook = retentionOutlook(planned, config)
-    for (const text of retentionWarnings(outlook, repairCommand)) this.note(text)
+  #noteForecast(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
+    const impact = retentionImpact(planned, config)
+    for (const text of retentionWarnings(impact, repairCommand)) this.note(text)
     if (!this.jsonEnabled())
-      for (const text of heldSpaceNotes(outlook, repairCommand)) this.note(text)
+      for (const text of remainingSpaceNotes(impact, repairCommand)) this.note(text)
   }
 
   /**
@@ -126,7 +126,7 @@ log-start-offset-checkpoint.`
     const text = (list: RetentionList, isQuestion = false): string =>
       retentionText(
         list.flatMap((each) => ('error' in each ? [] : each)),
-        { ...length, tableWidth: this.tableWidth, isQuestion, keepsSpace: keepsSpace(options) },
+        { ...length, tableWidth: this.tableWidth, isQuestion, keepsSpace: freesNoSpace(options) },
       )
     const isShownInFull =
       (target: RetentionTarget): IsShownInFull =>
@@ -137,13 +137,13 @@ log-start-offset-checkpoint.`
       planRetention(target, options, isShownInFull(target)),
     )
     const planned = targets.flatMap((target) => {
-      const plan = results.get(target.shown)
+      const plan = results.get(target.displayPath)
       return plan === undefined || 'error' in plan ? [] : { target, plan }
     })
     const asks = asksFirst(flags)
     const isAgreed = options.acceptLoss === true || options.acceptsCut === true
     if (!options.dryRun && !isAgreed && !asks) refuseUnknownTopics(planned)
-    this.#noteOutlook(planned, options)
+    this.#noteForecast(planned, options)
     const due = dueTargets(planned)
     const passes = planned.flatMap(({ plan }) => ('spared' in plan ? [] : plan))
     if (!options.dryRun && due.length > 0) {
@@ -183,12 +183,12 @@ log-start-offset-checkpoint.`
     targets: readonly RetentionTarget[],
     work: (target: RetentionTarget) => RetentionOutcome,
   ): Promise<Map<string, RetentionList[number]>> {
-    const told = (target: RetentionTarget): RetentionOutcome => {
+    const withConsequences = (target: RetentionTarget): RetentionOutcome => {
       const outcome = work(target)
       return 'spared' in outcome ? outcome : this.consequences.addTo(outcome, target)
     }
     const results = await this.printFailures((observers) =>
-      eachPartition(paths, targets, told, observers),
+      runOnEachPartition(paths, targets, withConsequences, observers),
     )
     return new Map([results].flat().map((each) => [each.partition, each]))
   }

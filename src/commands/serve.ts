@@ -5,7 +5,7 @@ import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import type { CommandLine } from '../cli/flags/roles.ts'
 import { splitAtDashes } from '../cli/child-command.ts'
-import { reasonOf } from '../cli/errors.ts'
+import { errorLineOf } from '../cli/errors.ts'
 import type { SourceFlags } from '../cli/flags/remote.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
 import { LogLines } from '../cli/log-lines.ts'
@@ -13,20 +13,20 @@ import { keepDebuggerClosed } from '../cli/signals.ts'
 import { checkControl } from '../cli/serve/control.ts'
 import { addressFilesOf } from '../cli/serve/address-files.ts'
 import { removeAddressFiles, runServed } from '../cli/serve/run.ts'
-import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
+import { type ServeFlags, brokerSettingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { accessCheckOf, startServed } from '../cli/serve/start.ts'
 import { ifIntact } from '../base/machine-failure.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
-import { requireDataRoot } from '../sources/locate/data-root.ts'
+import { requireLogDir } from '../sources/locate/data-root.ts'
 import type { Source } from '../sources/locate/source.ts'
 import { hasFileModes } from '../base/platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
 import type { AdoptOptions } from '../server/adopt/adopt.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
-import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
+import { diskFileSystem, freelyNamedLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 import { findUnserved, unservedNote } from '../sources/losses/root-losses.ts'
 import { survey } from '../sources/locate/survey.ts'
@@ -114,11 +114,11 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     const { own, command } = splitAtDashes(this.argv)
     const { argv, flags } = await this.parse(Serve, own)
     const isRead = flags['read-only'] || flags.adopt !== undefined
-    refuseUnfit(argv, flags, isRead)
+    checkServeArguments(argv, flags, isRead)
     const { control, metrics } = flags
     const lines = new LogLines()
     lines.format = flags['log-format']
-    const settings = await settingsOf(flags, argv[0] as string | undefined)
+    const settings = await brokerSettingsOf(flags, argv[0] as string | undefined)
     await checkControl(flags, settings)
     const paths = argv.length > 0 ? argv : [settings.dir]
     const source = isRead
@@ -135,10 +135,10 @@ not start if it would ignore a config or an ACL that keeps clients out.`
       ...moreDirs,
       settings.secretsFile,
     ])
-    for (const note of notes) lines.tell(note, 'warn')
+    for (const note of notes) lines.logUnlimited(note, 'warn')
     warnOfReaders(lines, [flags['sasl-users'], settings.secretsFile])
     const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
-    const print = (line: string): void => this.print(source?.shown(line) ?? line)
+    const print = (line: string): void => this.print(source?.toDisplayText(line) ?? line)
     const announcement = { command, readyFile, control, controlFile, lines, print }
     if (flags.brokers !== undefined) {
       const { serveTestCluster } = await import('../cli/serve/test-cluster.ts')
@@ -146,7 +146,7 @@ not start if it would ignore a config or an ACL that keeps clients out.`
       return serveTestCluster(settings, flags, { ...announcement, listen, onStarted })
     }
     for (const each of source?.chosenPaths ?? [dir, ...moreDirs])
-      requireDataRoot(each, source?.fs ?? diskFileSystem)
+      requireLogDir(each, source?.fs ?? diskFileSystem)
     // Remove the address files of an earlier run, which would make scripts believe that this broker
     // is ready. They stay if another broker runs on the directory, since this start will then be
     // refused.
@@ -175,7 +175,7 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     // not affect our exit status.
     this.omissions.excuse('unreadable', 'damaged')
     if ([...paths.map(String), ...moreDirs, ...addressFiles].every((path) => isAbsolute(path)))
-      process.on('worker', leaveRemovedFolder)
+      process.on('worker', leaveRemovedCwd)
     try {
       const opened = openedLines(broker.logs, {
         notes: [...broker.notes, ...broker.upcoming],
@@ -183,12 +183,13 @@ not start if it would ignore a config or an ACL that keeps clients out.`
         openMs: broker.openMs,
         recovered: broker.recovered,
         readOnly: flags['read-only'],
-        reasonOf,
+        reasonOf: errorLineOf,
       })
-      for (const { text, level } of opened) lines.tell(source?.shown(text) ?? text, level)
+      for (const { text, level } of opened)
+        lines.logUnlimited(source?.toDisplayText(text) ?? text, level)
       await runServed(broker, { ...announcement, advertise, metrics, failed })
     } finally {
-      process.off('worker', leaveRemovedFolder)
+      process.off('worker', leaveRemovedCwd)
       await broker.close()
       lines.end()
     }
@@ -200,10 +201,10 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     flags: ServeFlags,
     onPlanned: AdoptOptions['onPlanned'],
   ): Promise<void> {
-    requireDataRoot(to, diskFileSystem, true)
-    const { adoptEach } = await import('../cli/adopt.ts')
+    requireLogDir(to, diskFileSystem, true)
+    const { adoptPartitions } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
-    const { adoption, refused } = await adoptEach(
+    const { adoption, refused } = await adoptPartitions(
       adoptedPaths(from, flags['accept-loss'] === true),
       to,
       {
@@ -232,7 +233,7 @@ not start if it would ignore a config or an ACL that keeps clients out.`
  * Throws InvalidArgumentError for flags and directories that do not fit the way of serving.
  * @param isRead whether the named directories are only read, as with `--read-only` or `--adopt`
  */
-function refuseUnfit(
+function checkServeArguments(
   dirs: readonly unknown[],
   flags: ServeFlags & Pick<SourceFlags, 'remote'>,
   isRead: boolean,
@@ -263,7 +264,10 @@ function refuseUnfit(
 function servedOf(source: Source): ServedSource {
   const { fs, chosenPaths: paths } = source
   if (paths.length > 1) source.requireOneNode()
-  return { fs, dirs: paths.length === 1 ? paths : source.node().roots.map(({ shown }) => shown) }
+  return {
+    fs,
+    dirs: paths.length === 1 ? paths : source.node().logDirs.map(({ displayPath }) => displayPath),
+  }
 }
 
 /**
@@ -273,8 +277,8 @@ function servedOf(source: Source): ServedSource {
  */
 function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
   if (ifIntact(() => source.named) === undefined) return
-  const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
-  source.notePassedOver({ except })
+  const except = dirs.flatMap((dir) => freelyNamedLogsIn(fs, dir).map((name) => join(dir, name)))
+  source.noteSkippedEntries({ except })
   survey(source, 'logs')
 }
 
@@ -285,7 +289,7 @@ function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
 function noteUnserved(dirs: readonly string[], lines: LogLines): void {
   for (const dir of dirs) {
     const { absences, notes } = findUnserved(dir)
-    for (const text of [...absences.map(unservedNote), ...notes]) lines.tell(text, 'warn')
+    for (const text of [...absences.map(unservedNote), ...notes]) lines.logUnlimited(text, 'warn')
   }
 }
 
@@ -293,7 +297,7 @@ function noteUnserved(dirs: readonly string[], lines: LogLines): void {
  * Changes the working directory to `/` if it has been removed, because Node cannot start a thread
  * in a removed directory.
  */
-function leaveRemovedFolder(): void {
+function leaveRemovedCwd(): void {
   try {
     realpathSync.native('.')
   } catch {
@@ -306,6 +310,6 @@ function warnOfReaders(lines: LogLines, files: readonly (string | undefined)[]):
   if (!hasFileModes()) return
   for (const file of files) {
     if (file === undefined || (statSync(file).mode & READABLE_BY_OTHERS) === 0) continue
-    lines.say(`Note: other users of this machine can read ${file} (chmod 600)`)
+    lines.log(`Note: other users of this machine can read ${file} (chmod 600)`)
   }
 }

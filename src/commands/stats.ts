@@ -2,12 +2,12 @@ import { Flags } from '@oclif/core'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import { SegmentsCommand } from '../cli/base/segments-command.ts'
-import { setAsideLogs } from '../operations/summary/set-aside.ts'
+import { uncountedLogs } from '../operations/summary/set-aside.ts'
 import { statsOf } from '../operations/summary/stats-run.ts'
 import type { PartitionStats } from '../operations/summary/stats.ts'
 import { type TopicStats, topicStatsOf } from '../operations/summary/topic-stats.ts'
 import { statsText } from '../render/summary/stats.ts'
-import { setAsideNotes, topicStatsText } from '../render/summary/topic-stats.ts'
+import { uncountedDirNotes, topicStatsText } from '../render/summary/topic-stats.ts'
 
 /**
  * With more partitions than this, the summaries fill several screens, so a note suggests `--by
@@ -63,7 +63,7 @@ records. Notes name the stray, future and deleted partitions with their bytes.`
     const { argv, flags } = await this.parse(Stats)
     const source = await this.open(argv, flags, { allReplicas: flags.by === undefined })
     if (flags.by === 'topic') {
-      for (const text of setAsideNotes(setAsideLogs(source))) source.note(text)
+      for (const text of uncountedDirNotes(uncountedLogs(source))) source.note(text)
       const { results, errors } = await withOperationProgress('Reading', (progress) =>
         topicStatsOf(source, { ...progress, threads: flags.threads }),
       )

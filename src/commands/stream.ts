@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
-import { parseEndpoint, type Endpoint } from '../cli/flags/endpoint.ts'
+import { parseEndpoint, type StreamEndpoint } from '../cli/flags/endpoint.ts'
 import { isClosedPipe } from '../cli/errors.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { parseStartOffset } from '../cli/flags/parse.ts'
@@ -13,7 +13,7 @@ import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 import { reportMissing } from '../sources/losses/loss-report.ts'
-import { mirrorAround } from '../sources/losses/mirror-gaps.ts'
+import { mirrorStateOf } from '../sources/losses/mirror-gaps.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 export default class Stream extends ReadingCommand<StreamResult | undefined> {
@@ -47,7 +47,7 @@ An incomplete last batch counts as damage unless it is being written.`
     }),
   }
   static override flags = {
-    to: Flags.custom<Endpoint>({
+    to: Flags.custom<StreamEndpoint>({
       summary: 'Send to this address; - is stdout.',
       helpValue: 'tcp://HOST:PORT|unix:PATH|-',
       required: true,
@@ -91,7 +91,7 @@ An incomplete last batch counts as damage unless it is being written.`
       onNote: (text) => this.note(text),
     })
     source.keep(() => plan)
-    const endOffset = mirrorAround(partition) ? cutOffsetOf(plan) : plan.lastSegment
+    const endOffset = mirrorStateOf(partition) ? cutOffsetOf(plan) : plan.lastSegment
     survey(source, 'streamed', { range: { startAt: offset, endOffset }, otherwise: '' })
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { RootCommand } from '../cli/base/root-command.ts'
+import { LogDirCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { severalTopicFlags } from '../cli/flags/topic.ts'
 import { listBrokers } from '../operations/summary/brokers.ts'
@@ -9,7 +9,9 @@ import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { brokersText } from '../render/summary/brokers.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
-export default class Topics extends RootCommand<readonly ListedTopic[] | readonly BrokerSummary[]> {
+export default class Topics extends LogDirCommand<
+  readonly ListedTopic[] | readonly BrokerSummary[]
+> {
   static override summary =
     'List the topics of a log directory or a cluster, with sizes and configs.'
   static override description = `Shows each topic's partitions, records, bytes, segments, latest leader epoch, and \

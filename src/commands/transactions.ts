@@ -1,6 +1,10 @@
 import { Args, Flags } from '@oclif/core'
 import { atBothEnds, PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
+import {
+  type ClusterConnectionOptions,
+  connectionInsteadOf,
+  summaryFlags,
+} from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import { logBytesOf, type PartitionPath } from '../sources/locate/resolve-path.ts'
@@ -16,7 +20,7 @@ import { TRANSACTIONS_TOPIC } from '../internal-topics/internal-topics.ts'
 import {
   lastTransactions,
   transactionState,
-  type TransactionState,
+  type PartitionTransactionState,
   type LastTransactions,
   type OpenTransaction,
 } from '../operations/summary/transactions.ts'
@@ -31,7 +35,7 @@ import type { RowError, RowName } from '../operations/summary/row-names.ts'
 import { repairCommand } from '../sources/hints.ts'
 
 /** The number of completed transactions that are listed for a partition without `--all`. */
-const SHOWN = 20
+const MAX_LISTED = 20
 
 interface Result {
   readonly lastStableOffset: bigint
@@ -95,7 +99,7 @@ hang. That hides their records from read_committed consumers, and cannot be undo
   }
   static override flags = {
     all: Flags.boolean({
-      summary: `List all completed transactions, not only the last ${SHOWN}.`,
+      summary: `List all completed transactions, not only the last ${MAX_LISTED}.`,
       exclusive: ['bootstrap-server'],
     }),
     'abort-hanging': Flags.boolean({
@@ -123,9 +127,9 @@ hang. That hides their records from read_committed consumers, and cannot be undo
       return this.#ofCluster(connection, source, mode)
     }
     if (source.isList && !this.jsonEnabled() && !flags.all) return this.#overview(source)
-    const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
+    const keep = this.jsonEnabled() || flags.all ? Infinity : MAX_LISTED
 
-    let [shown, without] = [0, 0]
+    let [printedCount, emptyCount] = [0, 0]
     const outcomes = await this.outcomes(source, {
       inspect: async (partition) => {
         const found = await this.#read(partition, keep)
@@ -140,34 +144,34 @@ hang. That hides their records from read_committed consumers, and cannot be undo
       ],
       onFound: ({ found }, { partition, label, count }) => {
         const named = count > 1
-        if (named && found.open.length + found.completedCount === 0) without++
+        if (named && found.open.length + found.completedCount === 0) emptyCount++
         else {
           const title = named ? `==> ${escapeLine(label)} <==\n` : ''
           const text = transactionsText(found, {
             repairCommand,
-            dir: partition.shown,
+            dir: partition.displayPath,
             color: this.color,
             width: this.tableWidth,
           })
-          this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
-          shown++
+          this.print(`${printedCount === 0 ? '' : '\n'}${title}${text}`)
+          printedCount++
         }
         if (found.tornTail !== undefined) {
           const { message, file = '', position = 0 } = found.tornTail
           this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
         }
-        for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
+        for (const doubt of found.doubts) this.note(doubtText(doubt, partition.displayPath))
       },
     })
-    if (without > 0) {
-      const partitions = plural(without, 'partition has', 'partitions have')
-      this.print(`${shown === 0 ? '' : '\n'}${partitions} no transactions.`)
+    if (emptyCount > 0) {
+      const partitions = plural(emptyCount, 'partition has', 'partitions have')
+      this.print(`${printedCount === 0 ? '' : '\n'}${partitions} no transactions.`)
     }
     return this.resultOf(source, outcomes, (name, result) => ({ ...name, ...result }))
   }
 
   async #ofCluster(
-    connection: Connection,
+    connection: ClusterConnectionOptions,
     { topic, partition }: Source,
     mode: 'list' | 'plan' | 'execute',
   ): Promise<ClusterTransactions> {
@@ -177,7 +181,7 @@ hang. That hides their records from read_committed consumers, and cannot be undo
     const found = await transactionsOfCluster(connection, {
       topic,
       partition,
-      beforeAbort: mode === 'execute' ? () => this.interruption.hold() : undefined,
+      beforeAbort: mode === 'execute' ? () => this.interruption.deferSignals() : undefined,
       onNote: (text) => this.note(text),
       onError: (error) => errors.push(error),
     })
@@ -194,15 +198,16 @@ hang. That hides their records from read_committed consumers, and cannot be undo
    * transactional ids. It does not scan whole logs, so it lists no completed transactions.
    */
   async #overview(source: Source): Promise<[]> {
-    const states: { partition: string; result: TransactionState }[] = []
+    const states: { partition: string; result: PartitionTransactionState }[] = []
     let ids: readonly TransactionalId[] = []
-    const lesser = new Set(
+    const otherReplicaDirs = new Set(
       source.replicas().flatMap(({ replicas }) => replicas.slice(1).map(({ path }) => path.dir)),
     )
     await this.outcomes(source, {
       inspect: (partition) => {
         const { result, damage } = transactionState(partition)
-        const hasIds = partition.topic === TRANSACTIONS_TOPIC && !lesser.has(partition.dir)
+        const hasIds =
+          partition.topic === TRANSACTIONS_TOPIC && !otherReplicaDirs.has(partition.dir)
         return {
           result: { ...result, completed: [] },
           damage,

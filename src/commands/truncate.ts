@@ -5,7 +5,7 @@ import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { repairTarget } from '../operations/repair/target.ts'
-import { findLeader, truncateToMatch } from '../operations/repair/truncate-to-match.ts'
+import { findLeaderCopy, truncateToMatch } from '../operations/repair/truncate-to-match.ts'
 import type { PartitionPath } from '../sources/locate/resolve-path.ts'
 import { truncatePartition, type TruncateGoal } from '../operations/repair/truncate.ts'
 
@@ -79,7 +79,7 @@ markers end the transactions.`
     const { topic, partition } = follower
     const choice = partition < 0 ? {} : { topic, partition }
     const source = await this.open([path], choice, { skipsDamage: false, byNameOnly: () => true })
-    return findLeader(follower, source)
+    return findLeaderCopy(follower, source)
   }
 }
 

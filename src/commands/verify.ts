@@ -5,7 +5,7 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { type Progress, walkToEnd } from '../sources/operation.ts'
 import {
   knowsTopics,
-  verifiedRoot,
+  verifiedLogDir,
   type VerifyResult,
   verifySource,
 } from '../operations/verify/source.ts'
@@ -14,7 +14,7 @@ import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
 import { isAtLeast, type Finding } from '../sources/finding.ts'
-import { entryTest } from '../operations/verify/named-paths.ts'
+import { replacedByDirectoryTest } from '../operations/verify/named-paths.ts'
 import { damageInResult } from '../sources/omission.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
@@ -91,14 +91,14 @@ matter, such as records that retention is about to delete. The exit status is 3 
   async run(): Promise<VerifyResult> {
     const { argv, flags } = await this.parse(Verify)
     const source = await this.open(argv, flags, {
-      byNameOnly: entryTest(argv.map(String)),
+      byNameOnly: replacedByDirectoryTest(argv.map(String)),
       takesFreeLogs: 'apart',
       ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
     })
-    const paths = source.paths.map((path) => source.shown(path))
+    const paths = source.paths.map((path) => source.toDisplayText(path))
     const findings: Finding[] = []
     const damagedEnds: string[] = []
-    const onDamagedEnd = (dir: string): void => void damagedEnds.push(source.shown(dir))
+    const onDamagedEnd = (dir: string): void => void damagedEnds.push(source.toDisplayText(dir))
     const output = new Output('data')
     const lines = flags.format === 'ndjson'
     const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': least } = flags
@@ -138,7 +138,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
           damageInResult('the warnings count as errors because of --fail-on warning'),
         )
       const base = paths.length === 1 ? paths[0] : undefined
-      const root = verifiedRoot(source)
+      const logDir = verifiedLogDir(source)
       const hasGaps = findings.some(({ code }) => code === 'N2-offset-gap')
       this.print(
         findingsText(
@@ -150,8 +150,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
             verbose,
             damagedEnds,
             base,
-            root,
-            knowsTopics: root === undefined && hasGaps && knowsTopics(source),
+            logDir,
+            knowsTopics: logDir === undefined && hasGaps && knowsTopics(source),
           },
         ),
       )

@@ -7,7 +7,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import type { Encoding } from '../sources/read/record-json.ts'
 
 /** A large text is decoded in chunks of this size, because a string can hold at most 512 MiB. */
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 const PADDING = 0x3d
 const APOSTROPHE = 0x27
 
@@ -40,16 +40,18 @@ export function decodeCell(text: Uint8Array, encoding: CellEncoding, what: strin
 export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {
   if (encoding === 'utf8') return text
   const source = asBuffer(text)
-  if (source.length <= PIECE_BYTES) return decodeText(source.toString('latin1'), encoding, what)
+  if (source.length <= CHUNK_BYTES)
+    return decodeEncodedText(source.toString('latin1'), encoding, what)
   if (source.subarray(0, -2).includes(PADDING))
     throw new InvalidArgumentError(`${what} is not ${encoding}`)
   const bytes = Buffer.allocUnsafe(Math.ceil(source.length * (encoding === 'hex' ? 0.5 : 0.75)))
   let length = 0
-  for (let at = 0; at < source.length; at += PIECE_BYTES)
-    length += decodeText(source.toString('latin1', at, at + PIECE_BYTES), encoding, what).copy(
-      bytes,
-      length,
-    )
+  for (let at = 0; at < source.length; at += CHUNK_BYTES)
+    length += decodeEncodedText(
+      source.toString('latin1', at, at + CHUNK_BYTES),
+      encoding,
+      what,
+    ).copy(bytes, length)
   return bytes.subarray(0, length)
 }
 
@@ -57,7 +59,7 @@ export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string):
  * Returns the bytes that `text` stands for in `encoding`. Throws InvalidArgumentError for invalid
  * text, with a message that begins with `what`.
  */
-export function decodeText(text: string, encoding: Encoding, what: string): Buffer {
+export function decodeEncodedText(text: string, encoding: Encoding, what: string): Buffer {
   const bytes = Buffer.from(text, encoding)
   switch (encoding) {
     case 'utf8':

@@ -1,4 +1,4 @@
-import { parsePartitionFolder } from '../storage/index.ts'
+import { parsePartitionDir } from '../storage/index.ts'
 
 /** The topics in a cluster's metadata, by name and by topic id. */
 export interface KnownTopics {
@@ -16,13 +16,13 @@ export interface KnownTopics {
  * @param name the directory's name, such as `orders-0`
  * @param topicId the id in the directory's `partition.metadata`
  */
-export function rightFolderName(
+export function correctedDirName(
   name: string,
   topicId: string | undefined,
   { byName, byId }: KnownTopics,
 ): string | undefined {
-  const topic = parsePartitionFolder(name)?.topic ?? ''
+  const topic = parsePartitionDir(name)?.topic ?? ''
   const owner = topicId === undefined ? undefined : byId.get(topicId)?.name
-  const isOther = owner !== undefined && owner !== topic && byName.has(topic)
-  return isOther ? owner + name.slice(topic.length) : undefined
+  const isMisnamed = owner !== undefined && owner !== topic && byName.has(topic)
+  return isMisnamed ? owner + name.slice(topic.length) : undefined
 }

@@ -115,10 +115,10 @@ function decodeFramed(codecs: FramedCodecs, value: Buffer | null): DecodedRecord
 
 /** Returns the type of a framed record, which is its second varint. */
 function typeIdOf(value: Buffer): number {
-  return framedStart(value).typeId
+  return readFrameHeader(value).typeId
 }
 
-function framedStart(value: Buffer): { readonly typeId: number; readonly version: number } {
+function readFrameHeader(value: Buffer): { readonly typeId: number; readonly version: number } {
   const reader = new ProtocolReader(value)
   reader.unsignedVarint()
   return { typeId: reader.unsignedVarint(), version: reader.unsignedVarint() }
@@ -129,7 +129,7 @@ function newerVersion(
   { key, value }: { readonly key: Buffer | null; readonly value: Buffer | null },
 ): { readonly typeId: number; readonly version: number } | undefined {
   if (value === null) return undefined
-  if (kind === 'framed') return framedStart(value)
+  if (kind === 'framed') return readFrameHeader(value)
   return key === null ? undefined : { typeId: key.readInt16BE(), version: value.readInt16BE() }
 }
 

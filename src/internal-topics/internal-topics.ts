@@ -21,16 +21,16 @@ export const INTERNAL_DECODERS: readonly InternalDecoder[] = Object.values(DECOD
  * topics.
  */
 export function decoderOfTopic(topic: string): InternalDecoder | undefined {
-  return isKafkasOwn(topic) ? DECODERS[topic] : undefined
+  return isKafkaInternalTopic(topic) ? DECODERS[topic] : undefined
 }
 
-export function isKafkasOwn(topic: string): topic is keyof typeof DECODERS {
+export function isKafkaInternalTopic(topic: string): topic is keyof typeof DECODERS {
   return Object.hasOwn(DECODERS, topic)
 }
 
 /** Orders topics by name, with `t2` before `t10`, and Kafka's internal topics after all others. */
 export function byTopic(a: string, b: string): number {
-  if (isKafkasOwn(a) !== isKafkasOwn(b)) return isKafkasOwn(a) ? 1 : -1
+  if (isKafkaInternalTopic(a) !== isKafkaInternalTopic(b)) return isKafkaInternalTopic(a) ? 1 : -1
   return naturalOrder(a, b)
 }
 

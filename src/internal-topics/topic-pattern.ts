@@ -1,5 +1,5 @@
 import { NamePattern } from '../base/text/name-pattern.ts'
-import { byTopic, isKafkasOwn } from './internal-topics.ts'
+import { byTopic, isKafkaInternalTopic } from './internal-topics.ts'
 import { namesText } from './placement/notes.ts'
 
 /** One value of a flag such as `--topic`: a topic's name, or an expression that selects topics. */
@@ -15,7 +15,9 @@ export class TopicPattern extends NamePattern {
    * @param others the topics that no value of the flag has selected
    */
   refuseLeftOut(others: readonly string[]): void {
-    const leftOut = others.filter((it) => !isKafkasOwn(it) && this.mayMean(it)).sort(byTopic)
+    const leftOut = others
+      .filter((it) => !isKafkaInternalTopic(it) && this.mayMean(it))
+      .sort(byTopic)
     if (leftOut.length > 0) throw this.leftOutError(namesText(leftOut))
   }
 }

@@ -12,12 +12,12 @@ import {
   UNKNOWN_STATE,
   type UnreportedLoss,
 } from '../internal-topics/placement/mirror-state.ts'
-import { diskFileSystem, lockDataRoot, MIRROR_STATE_NAME, replaceFile } from '../storage/index.ts'
+import { diskFileSystem, lockLogDir, MIRROR_STATE_NAME, replaceFile } from '../storage/index.ts'
 
 /** A partial update of a `T`. A field that is given as undefined is removed. */
 type Change<T> = { readonly [Name in keyof T]?: T[Name] | undefined }
 
-export interface AccountOptions {
+export interface MirrorStateFileOptions {
   /**
    * Whether the run stops at the end of the topics (`--once`). Such a run fails with its losses, so
    * they need no note.
@@ -33,16 +33,16 @@ export interface AccountOptions {
  * A loss is stored in the same write as its evidence, and stays in the file until a run has failed
  * with it, so that no crash lets it pass unreported.
  */
-export class Account {
-  readonly #root: string
-  readonly #options: AccountOptions
+export class MirrorStateFile {
+  readonly #logDir: string
+  readonly #options: MirrorStateFileOptions
   readonly #topics: Map<string, MirroredTopicState>
   #state: MirrorState
 
-  constructor(root: string, options: AccountOptions) {
-    this.#root = root
+  constructor(logDir: string, options: MirrorStateFileOptions) {
+    this.#logDir = logDir
     this.#options = options
-    this.#state = readMirrorState(diskFileSystem, root) ?? UNKNOWN_STATE
+    this.#state = readMirrorState(diskFileSystem, logDir) ?? UNKNOWN_STATE
     this.#topics = new Map(this.#state.topics.map((each) => [each.topic, each]))
   }
 
@@ -50,34 +50,34 @@ export class Account {
     return { ...this.#state, topics: [...this.#topics.values()] }
   }
 
-  of(topic: string): MirroredTopicState {
-    return this.#topics.get(topic) ?? unrecorded(topic)
+  topicState(topic: string): MirroredTopicState {
+    return this.#topics.get(topic) ?? defaultTopicState(topic)
   }
 
   /**
    * Makes these topics the only ones in the state. A topic that is already there keeps its entry.
    */
-  list(topics: readonly string[]): void {
-    const states = topics.map((topic) => this.of(topic))
+  setTopics(topics: readonly string[]): void {
+    const states = topics.map((topic) => this.topicState(topic))
     this.#topics.clear()
     for (const each of states) this.#topics.set(each.topic, each)
   }
 
   /** Discards the state of an earlier copy of the topic. */
   reset(topic: string): void {
-    this.#topics.set(topic, unrecorded(topic))
+    this.#topics.set(topic, defaultTopicState(topic))
   }
 
   change(topic: string, change: Change<MirroredTopicState>): void {
-    this.#topics.set(topic, { ...this.of(topic), ...change } as MirroredTopicState)
+    this.#topics.set(topic, { ...this.topicState(topic), ...change } as MirroredTopicState)
   }
 
   /**
    * Stores that a partition may have missed tombstones, so that its keys must be compared with the
    * cluster's. The file is written at once, because no later run could find that out.
    */
-  doubtTombstones(topic: string, partition: number): void {
-    const { mayLackTombstones, uncheckedPartitions } = this.of(topic)
+  markMayLackTombstones(topic: string, partition: number): void {
+    const { mayLackTombstones, uncheckedPartitions } = this.topicState(topic)
     const known = mayLackTombstones === false ? [] : uncheckedPartitions
     if (mayLackTombstones === true && known?.includes(partition) !== false) return
     this.change(topic, {
@@ -104,15 +104,15 @@ export class Account {
   save(change: Change<MirrorState> = {}): void {
     const isComplete = this.#state.isComplete ?? false
     this.#state = { ...this.#state, isComplete, ...change } as MirrorState
-    writeMirrorState(this.#root, this.state)
+    writeMirrorState(this.#logDir, this.state)
   }
 }
 
-export function writeMirrorState(root: string, state: MirrorState): void {
+export function writeMirrorState(logDir: string, state: MirrorState): void {
   const text = JSON.stringify(state, (_, value: unknown) =>
     typeof value === 'bigint' ? String(value) : value,
   )
-  replaceFile(diskFileSystem, join(root, MIRROR_STATE_NAME), Buffer.from(`${text}\n`))
+  replaceFile(diskFileSystem, join(logDir, MIRROR_STATE_NAME), Buffer.from(`${text}\n`))
 }
 
 /**
@@ -121,24 +121,27 @@ export function writeMirrorState(root: string, state: MirrorState): void {
  * then removed from the state file, unless a signal has ended the run.
  */
 export function takeLosses(
-  root: string,
-  { onNote, signal }: Pick<AccountOptions, 'onNote'> & { readonly signal: AbortSignal | undefined },
+  logDir: string,
+  {
+    onNote,
+    signal,
+  }: Pick<MirrorStateFileOptions, 'onNote'> & { readonly signal: AbortSignal | undefined },
 ): KafkatsError | undefined {
-  const [first, ...others] = readMirrorState(diskFileSystem, root)?.unreportedLosses ?? []
+  const [first, ...others] = readMirrorState(diskFileSystem, logDir)?.unreportedLosses ?? []
   if (first === undefined) return undefined
   for (const each of others) onNote(lossText(each))
   // If the file cannot be written, the next run reports the losses again.
-  if (signal?.aborted !== true) bestEffort(() => forgetLosses(root, 1 + others.length))
+  if (signal?.aborted !== true) bestEffort(() => forgetLosses(logDir, 1 + others.length))
   const hint = `${first.hint}; later runs do not fail for this`
   return new CorruptBatchError(first.message, { hint, kafkaError: undefined })
 }
 
-function forgetLosses(root: string, count: number): void {
-  const lock = lockDataRoot(diskFileSystem, root, {})
+function forgetLosses(logDir: string, count: number): void {
+  const lock = lockLogDir(diskFileSystem, logDir, {})
   try {
     const { unreportedLosses = [], ...state } =
-      readMirrorState(diskFileSystem, root) ?? UNKNOWN_STATE
-    if (unreportedLosses.length === count) writeMirrorState(root, state)
+      readMirrorState(diskFileSystem, logDir) ?? UNKNOWN_STATE
+    if (unreportedLosses.length === count) writeMirrorState(logDir, state)
   } finally {
     lock.release()
   }
@@ -159,7 +162,7 @@ function lossText({ message, hint }: UnreportedLoss): string {
   return `${message}; ${hint}`
 }
 
-function unrecorded(topic: string): MirroredTopicState {
+function defaultTopicState(topic: string): MirroredTopicState {
   return {
     topic,
     records: 'left-out',

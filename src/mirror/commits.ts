@@ -1,9 +1,9 @@
 import type { Cluster } from '../client/cluster.ts'
 import { type GroupCommit, type GroupCommits, readGroupCommits } from '../client/group-offsets.ts'
-import { nameOf, type Place } from '../client/place.ts'
+import { nameOfPartition, type PartitionId } from '../client/place.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import type { Log } from '../storage/index.ts'
-import type { Deletions } from './deletions.ts'
+import type { DelayedDeletions } from './deletions.ts'
 import { MirroredOffsets, offsetKeyText } from './groups.ts'
 import type { MirrorCopy } from './partition.ts'
 
@@ -12,12 +12,12 @@ import type { MirrorCopy } from './partition.ts'
  * before the records are fetched and written afterwards, so that none lies beyond the end of the
  * copied partition.
  */
-export class CommitCopy {
+export class GroupOffsetCopier {
   readonly stored: MirroredOffsets
-  readonly #deletions: Deletions
+  readonly #deletions: DelayedDeletions
   #read: GroupCommits | undefined
 
-  constructor(log: Log, deletions: Deletions) {
+  constructor(log: Log, deletions: DelayedDeletions) {
     this.stored = new MirroredOffsets(log)
     this.#deletions = deletions
   }
@@ -58,12 +58,14 @@ export class CommitCopy {
     const { commits } = this.#read
     // An offset beyond the end of the copy would be out of range for a consumer.
     this.stored.commit(
-      commits.filter((each) => each.offset <= (copies.get(nameOf(each))?.log.logEndOffset ?? -1n)),
+      commits.filter(
+        (each) => each.offset <= (copies.get(nameOfPartition(each))?.log.logEndOffset ?? -1n),
+      ),
     )
     const due = this.stored
       .missingFrom(this.#read)
-      .filter((each) => copies.get(nameOf(each))?.isHeld === false)
-      .filter((each) => this.#deletions.see(offsetKeyText(each), each.offset) === each.offset)
+      .filter((each) => copies.get(nameOfPartition(each))?.isLeased === false)
+      .filter((each) => this.#deletions.observe(offsetKeyText(each), each.offset) === each.offset)
     this.stored.remove(due)
     for (const each of [...commits, ...due]) this.#deletions.forget(offsetKeyText(each))
     return due
@@ -73,7 +75,7 @@ export class CommitCopy {
    * Removes the offsets of partitions whose copy has been moved away, so that they are never
    * applied to the records of a later copy.
    */
-  forget(isGone: (place: Place) => boolean): void {
+  forget(isGone: (place: PartitionId) => boolean): void {
     this.#read &&= { ...this.#read, commits: this.#read.commits.filter((each) => !isGone(each)) }
     this.stored.removeDurably(isGone)
   }

@@ -5,7 +5,7 @@
  */
 import { yieldEvery } from '../base/concurrency/yield-every.ts'
 import type { KafkatsError } from '../base/errors.ts'
-import { isOfOneLog } from '../base/machine-failure.ts'
+import { isLocalToLog } from '../base/machine-failure.ts'
 import { performance, sleep } from '../base/platform/timers.ts'
 import type { Cluster } from '../client/cluster.ts'
 import type { FollowedTopics } from './followed-topics.ts'
@@ -19,7 +19,7 @@ import { hasStaleKeys, type Pace } from './stale-keys.ts'
 const RETRY_MS = 600_000
 const YIELD_MS = 20
 
-interface ComparisonsOptions {
+interface KeyComparisonsOptions {
   readonly topics: FollowedTopics
   /**
    * Opens separate connections, so that a comparison does not queue behind the mirror's fetches,
@@ -36,8 +36,8 @@ interface ComparisonsOptions {
  * Compares the keys of the copies that may lack tombstones with the cluster's, and has a topic
  * copied anew if it does lack some. The comparisons run concurrently with the mirror's fetcher.
  */
-export class Comparisons {
-  readonly #options: ComparisonsOptions
+export class KeyComparisons {
+  readonly #options: KeyComparisonsOptions
   readonly #stopping = new AbortController()
   readonly #failures = new Map<string, { readonly error: KafkatsError; readonly atMs: number }>()
   #running: Promise<void> | undefined
@@ -48,7 +48,7 @@ export class Comparisons {
    */
   #fatal: { readonly error: unknown } | undefined
 
-  constructor(options: ComparisonsOptions) {
+  constructor(options: KeyComparisonsOptions) {
     this.#options = options
   }
 
@@ -108,7 +108,7 @@ export class Comparisons {
           await this.#compare(topic, pace)
         } catch (error) {
           if (this.#stopping.signal.aborted) return
-          if (!isOfOneLog(error)) throw error
+          if (!isLocalToLog(error)) throw error
           this.#failures.set(topic, { error, atMs: performance.now() })
         }
       }
@@ -123,7 +123,7 @@ export class Comparisons {
     const cluster = (this.#cluster ??= await connect())
     const copies = this.#unchecked().get(topic) ?? []
     if (copies.length === 0) return
-    const recordAsWhole = topics.completeness.beginComparison(topic)
+    const recordAsChecked = topics.completeness.beginComparison(topic)
     let isStale = false
     for (const copy of copies) {
       this.#stopping.signal.throwIfAborted()
@@ -133,7 +133,7 @@ export class Comparisons {
     // The topic may have been deleted or replaced meanwhile.
     if (!new Set(copies).isSubsetOf(new Set(topics.copies))) return
     if (isStale) topics.copyAnew(topic)
-    else recordAsWhole()
+    else recordAsChecked()
   }
 
   /**

@@ -12,9 +12,9 @@ import {
   UNKNOWN_STATE,
 } from '../internal-topics/placement/mirror-state.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
-import { Account, type AccountOptions, compactedAwayLoss } from './account.ts'
-import type { Deletions } from './deletions.ts'
-import type { MirroredTopic, MirrorFolder } from './folder.ts'
+import { MirrorStateFile, type MirrorStateFileOptions, compactedAwayLoss } from './account.ts'
+import type { DelayedDeletions } from './deletions.ts'
+import type { MirroredTopic, MirrorDir } from './folder.ts'
 import type { MirrorCopy } from './partition.ts'
 
 /** Kafka's default of `delete.retention.ms`. */
@@ -24,10 +24,10 @@ const DELETE_RETENTION_MS = 86_400_000
  * The status of a topic's records in the mirror, such as `complete`, `behind`, `deleted`, or `held`
  * while a restore keeps the mirror from copying them.
  */
-type Records = MirroredTopicState['records']
+type RecordsStatus = MirroredTopicState['records']
 
 /** The progress of a run of the mirror, from which `Completeness.record` derives the state. */
-export interface Progress {
+export interface MirrorProgress {
   readonly copies: readonly MirrorCopy[]
   readonly isBehind: (copy: MirrorCopy) => boolean
   /**
@@ -41,39 +41,39 @@ export interface Progress {
   readonly unreadGroups: MirrorState['unreadGroups'] | undefined
 }
 
-interface CompletenessOptions extends AccountOptions {
-  readonly deletions: Deletions
+interface CompletenessOptions extends MirrorStateFileOptions {
+  readonly deletions: DelayedDeletions
   readonly now: () => number
 }
 
 /** Tracks the completeness of each topic during one run of the mirror. */
 export class Completeness {
-  readonly #folder: MirrorFolder
+  readonly #mirrorDir: MirrorDir
   readonly #options: CompletenessOptions
-  readonly #account: Account
+  readonly #stateFile: MirrorStateFile
   /**
    * How often this run has found that each topic may lack tombstones. A comparison of keys is void
    * if the count changes while it runs.
    */
-  readonly #doubts = new Map<string, number>()
+  readonly #tombstoneRiskCounts = new Map<string, number>()
 
-  constructor(folder: MirrorFolder, mirrored: readonly string[], options: CompletenessOptions) {
-    this.#folder = folder
+  constructor(mirrorDir: MirrorDir, mirrored: readonly string[], options: CompletenessOptions) {
+    this.#mirrorDir = mirrorDir
     this.#options = options
-    this.#account = new Account(folder.root, options)
-    this.#account.list(mirrored)
+    this.#stateFile = new MirrorStateFile(mirrorDir.logDir, options)
+    this.#stateFile.setTopics(mirrored)
   }
 
-  recordsOf(topic: string): Records {
-    return this.#account.of(topic).records
+  recordsOf(topic: string): RecordsStatus {
+    return this.#stateFile.topicState(topic).records
   }
 
   wasComplete(topic: string): boolean {
-    return this.#account.of(topic).lastCompleteTimestamp !== null
+    return this.#stateFile.topicState(topic).lastCompleteTimestamp !== null
   }
 
-  topicsThatAre(records: Records): string[] {
-    const { topics } = this.#account.state
+  topicsWithStatus(records: RecordsStatus): string[] {
+    const { topics } = this.#stateFile.state
     return topics.filter((each) => each.records === records).map(({ topic }) => topic)
   }
 
@@ -82,7 +82,7 @@ export class Completeness {
    * the run fail.
    */
   notes(): string[] {
-    const { topics } = this.#account.state
+    const { topics } = this.#stateFile.state
     if (topics.length === 0)
       return [
         'no topics are copied: the cluster has none that is chosen, or its ACLs hide them from the user',
@@ -107,10 +107,10 @@ export class Completeness {
     if (names.length === 0) return
     const startTimestamp = this.#options.now()
     for (const name of names) {
-      this.#account.reset(name)
-      this.#account.change(name, { records: 'behind', startTimestamp, mayLackTombstones: false })
+      this.#stateFile.reset(name)
+      this.#stateFile.change(name, { records: 'behind', startTimestamp, mayLackTombstones: false })
     }
-    this.#account.save({ isComplete: false })
+    this.#stateFile.save({ isComplete: false })
   }
 
   /**
@@ -118,27 +118,27 @@ export class Completeness {
    * Call it after `MirrorDir.update` has applied the topic.
    */
   follow({ name, settings, replicationFactor }: MirroredTopic): void {
-    const before = this.#account.of(name)
+    const before = this.#stateFile.topicState(name)
     const hadConfigs =
       ['read', 'outdated'].includes(before.configs) ||
-      (this.#folder.image.topicConfigs.get(name)?.size ?? 0) > 0
+      (this.#mirrorDir.image.topicConfigs.get(name)?.size ?? 0) > 0
     const otherwise = hadConfigs ? 'outdated' : 'unread'
-    this.#account.change(name, {
+    this.#stateFile.change(name, {
       configs: settings === undefined ? otherwise : 'read',
       replicationFactor,
     })
     if (before.mayLackTombstones === null && !this.#mayBeCompacted(name))
-      this.#account.change(name, { mayLackTombstones: false })
+      this.#stateFile.change(name, { mayLackTombstones: false })
   }
 
   /** Records why a topic of the mirror is not copied. */
-  leave(topic: string, records: Exclude<Records, 'complete'>): void {
-    const before = this.#account.of(topic)
+  leave(topic: string, records: Exclude<RecordsStatus, 'complete'>): void {
+    const before = this.#stateFile.topicState(topic)
     // A deleted topic stays `deleted` even if the cluster refuses to describe it, because its ACLs
     // are often deleted too.
     if (before.records === 'deleted' && records !== 'held') return
     const hasGap = before.records === 'behind' && (records === 'deleted' || records === 'held')
-    this.#account.change(topic, {
+    this.#stateFile.change(topic, {
       records,
       ...(hasGap && { lastGapTimestamp: this.#options.now() }),
     })
@@ -146,10 +146,10 @@ export class Completeness {
     const hint = `"kafkats restore" takes the copy as it is with --skip-damaged, and leaves it out with --exclude-topic ${topic}`
     if (before.startTimestamp !== null && before.lastCompleteTimestamp === null) {
       const message = `the cluster has deleted the topic ${topic} before the mirror had reached its end`
-      this.#account.addLoss({ topic, message, hint })
+      this.#stateFile.addLoss({ topic, message, hint })
     } else if (before.uncheckedPartitions !== undefined) {
       const message = `${tombstonesText(topic)}, and the cluster has deleted the topic before the keys were compared`
-      this.#account.addLoss({ topic, message, hint })
+      this.#stateFile.addLoss({ topic, message, hint })
     }
   }
 
@@ -157,14 +157,14 @@ export class Completeness {
    * Returns the state for a separate log directory that holds only this topic, to which an earlier
    * copy is moved.
    */
-  stateAside(topic: string): MirrorState {
-    const own = this.#account.of(topic)
+  stateOfSingleTopic(topic: string): MirrorState {
+    const own = this.#stateFile.topicState(topic)
     const { lastCompleteTimestamp } = own
     if (own.configs === 'unknown') return UNKNOWN_STATE
     return {
       isComplete: lastCompleteTimestamp !== null,
       lastCompleteTimestamp,
-      unreadGroups: this.#account.state.unreadGroups,
+      unreadGroups: this.#stateFile.state.unreadGroups,
       topics: [own],
     }
   }
@@ -173,16 +173,16 @@ export class Completeness {
    * Records offsets that the cluster has deleted before they were copied. Both ends are included.
    * Tombstones among them need no check, because retention has also deleted all earlier keys.
    */
-  addGap({ topic, name, isHeld }: MirrorCopy, firstOffset: bigint, lastOffset: bigint): void {
+  addGap({ topic, name, isLeased }: MirrorCopy, firstOffset: bigint, lastOffset: bigint): void {
     if (isRepartitionTopic(topic)) return
     const { deletions, now, onNote } = this.#options
     const message = `the cluster deleted offsets ${firstOffset} to ${lastOffset} of ${name} before they were copied`
-    if (deletions.areKept || isHeld) this.#account.change(topic, { lastGapTimestamp: now() })
+    if (deletions.areKept || isLeased) this.#stateFile.change(topic, { lastGapTimestamp: now() })
     if (deletions.areKept) {
       const hint = `run the mirror more often, or raise the retention of ${topic}`
-      return this.#account.addLoss({ topic, message, hint })
+      return this.#stateFile.addLoss({ topic, message, hint })
     }
-    if (isHeld) this.#account.save()
+    if (isLeased) this.#stateFile.save()
     onNote(message)
   }
 
@@ -192,7 +192,7 @@ export class Completeness {
    * so none was missed if the copy was caught up, or empty, within that time.
    */
   addCleaned({ topic, partition, completeMs, emptyMs, lacksLostEnd }: MirrorCopy): void {
-    const { configs, lastCompleteTimestamp, startTimestamp } = this.#account.of(topic)
+    const { configs, lastCompleteTimestamp, startTimestamp } = this.#stateFile.topicState(topic)
     const inThisRun = completeMs ?? emptyMs
     // The times in the state file do not apply to a copy that has lost the end of its log since.
     const recordedMs = lacksLostEnd ? null : (lastCompleteTimestamp ?? startTimestamp)
@@ -202,8 +202,8 @@ export class Completeness {
         ? 0
         : Number(this.#config(topic, 'delete.retention.ms') ?? DELETE_RETENTION_MS)
     if (this.#options.now() - sinceMs < limitMs) return
-    this.#doubts.set(topic, (this.#doubts.get(topic) ?? 0) + 1)
-    this.#account.doubtTombstones(topic, partition)
+    this.#tombstoneRiskCounts.set(topic, (this.#tombstoneRiskCounts.get(topic) ?? 0) + 1)
+    this.#stateFile.markMayLackTombstones(topic, partition)
   }
 
   /**
@@ -212,12 +212,12 @@ export class Completeness {
    */
   addCleanedEnd({ topic, name }: MirrorCopy): void {
     if (this.#options.deletions.areKept)
-      this.#account.addLoss(compactedAwayLoss(topic, `the end of ${name}`))
+      this.#stateFile.addLoss(compactedAwayLoss(topic, `the end of ${name}`))
   }
 
   /** Whether the keys of a copy must be compared with the cluster's. */
   mayLackTombstones({ topic, partition }: MirrorCopy): boolean {
-    const { mayLackTombstones, uncheckedPartitions } = this.#account.of(topic)
+    const { mayLackTombstones, uncheckedPartitions } = this.#stateFile.topicState(topic)
     return mayLackTombstones !== false && (uncheckedPartitions?.includes(partition) ?? true)
   }
 
@@ -227,11 +227,11 @@ export class Completeness {
    * more may have been missed during the comparison
    */
   beginComparison(topic: string): () => void {
-    const doubts = this.#doubts.get(topic)
+    const riskCount = this.#tombstoneRiskCounts.get(topic)
     return () => {
-      if (this.#doubts.get(topic) !== doubts) return
-      this.#account.change(topic, {
-        ...(this.#account.of(topic).mayLackTombstones === true && { wasCompacted: true }),
+      if (this.#tombstoneRiskCounts.get(topic) !== riskCount) return
+      this.#stateFile.change(topic, {
+        ...(this.#stateFile.topicState(topic).mayLackTombstones === true && { wasCompacted: true }),
         mayLackTombstones: false,
         uncheckedPartitions: undefined,
       })
@@ -243,7 +243,7 @@ export class Completeness {
    * {@link renew} may leave any of them partly emptied.
    */
   markStale(topic: string): void {
-    this.#account.change(topic, { mayLackTombstones: true, uncheckedPartitions: undefined })
+    this.#stateFile.change(topic, { mayLackTombstones: true, uncheckedPartitions: undefined })
   }
 
   /**
@@ -252,21 +252,21 @@ export class Completeness {
    * are left.
    */
   renew(topic: string, empty: () => void): void {
-    this.#account.change(topic, {
+    this.#stateFile.change(topic, {
       records: 'behind',
       startTimestamp: this.#options.now(),
       lastCompleteTimestamp: null,
     })
-    this.#account.save({ isComplete: false })
+    this.#stateFile.save({ isComplete: false })
     empty()
-    this.#account.change(topic, {
+    this.#stateFile.change(topic, {
       mayLackTombstones: false,
       uncheckedPartitions: undefined,
       wasCompacted: true,
       lastGapTimestamp: null,
       lostOffsets: undefined,
     })
-    this.#account.save()
+    this.#stateFile.save()
   }
 
   /**
@@ -277,24 +277,24 @@ export class Completeness {
     copies,
     isBehind,
     listedMs,
-    unreadGroups = this.#account.state.unreadGroups,
-  }: Progress): void {
-    this.#folder.flush()
+    unreadGroups = this.#stateFile.state.unreadGroups,
+  }: MirrorProgress): void {
+    this.#mirrorDir.flush()
     let completeMs = listedMs ?? -Infinity
     const byTopic = Map.groupBy(copies, (copy) => copy.topic)
     for (const [topic, own] of byTopic) {
       const ms = own.reduce((min, copy) => Math.min(min, copy.completeMs ?? -Infinity), Infinity)
       completeMs = Math.min(completeMs, ms)
-      this.#account.change(topic, {
+      this.#stateFile.change(topic, {
         records: own.some(isBehind) ? 'behind' : 'complete',
         ...(ms > -Infinity && { lastCompleteTimestamp: ms }),
       })
     }
-    const has = (records: Records): boolean => this.topicsThatAre(records).length > 0
-    const isFailing = this.topicsThatAre('behind').some((topic) => !byTopic.has(topic))
+    const has = (records: RecordsStatus): boolean => this.topicsWithStatus(records).length > 0
+    const isFailing = this.topicsWithStatus('behind').some((topic) => !byTopic.has(topic))
     const wasComplete = completeMs > -Infinity && !has('refused') && !has('held') && !isFailing
     const isUnchecked = copies.some((copy) => this.mayLackTombstones(copy))
-    this.#account.save({
+    this.#stateFile.save({
       isComplete: wasComplete && !has('behind') && !isUnchecked,
       ...(wasComplete && !isUnchecked && { lastCompleteTimestamp: completeMs }),
       unreadGroups,
@@ -303,12 +303,12 @@ export class Completeness {
 
   #mayBeCompacted(topic: string): boolean {
     return (
-      this.#account.of(topic).configs !== 'read' ||
+      this.#stateFile.topicState(topic).configs !== 'read' ||
       this.#config(topic, 'cleanup.policy')?.includes('compact') === true
     )
   }
 
   #config(topic: string, name: string): string | undefined {
-    return this.#folder.image.topicConfigs.get(topic)?.get(name)
+    return this.#mirrorDir.image.topicConfigs.get(topic)?.get(name)
   }
 }

@@ -25,7 +25,7 @@ interface Deletion {
  * Decides when a mirror follows the cluster's deletions. The time counts from when a deletion was first seen, and not from
  * the timestamps of the records, so old records are kept as long as new ones.
  */
-export class Deletions {
+export class DelayedDeletions {
   readonly #path: string
   readonly #keepMs: number
   readonly #now: () => number
@@ -36,8 +36,8 @@ export class Deletions {
   #hasChanged = false
 
   /** @param keepMs 0 follows deletions at once, and Infinity never */
-  constructor(root: string, keepMs: number, now: () => number) {
-    this.#path = join(root, MIRROR_DELETIONS_NAME)
+  constructor(logDir: string, keepMs: number, now: () => number) {
+    this.#path = join(logDir, MIRROR_DELETIONS_NAME)
     this.#keepMs = keepMs
     this.#now = now
     this.#seen = readDeletions(this.#path)
@@ -53,7 +53,7 @@ export class Deletions {
    * @param key names a partition, or a group's offset in one
    * @returns the offset below which the mirror may delete too; undefined if it must keep everything
    */
-  see(key: string, offset: bigint): bigint | undefined {
+  observe(key: string, offset: bigint): bigint | undefined {
     if (!this.areKept) return offset
     if (this.#keepMs === Infinity) return undefined
     const now = this.#now()

@@ -6,33 +6,33 @@
 import { join } from 'node:path'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
-import { nameOf } from '../client/place.ts'
+import { nameOfPartition } from '../client/place.ts'
 import { refusal } from '../client/refusal.ts'
 import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
-import { isKafkasOwn, OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
-import type { StrayFolder } from '../server/topics/folders.ts'
-import { parsePartitionFolder } from '../storage/index.ts'
-import type { CommitCopy } from './commits.ts'
+import type { StrayDir } from '../server/topics/folders.ts'
+import { parsePartitionDir } from '../storage/index.ts'
+import type { GroupOffsetCopier } from './commits.ts'
 import { Completeness } from './completeness.ts'
-import type { Deletions } from './deletions.ts'
-import type { MirroredTopic, MirrorFolder } from './folder.ts'
-import { Holds } from './holds.ts'
+import type { DelayedDeletions } from './deletions.ts'
+import type { MirroredTopic, MirrorDir } from './folder.ts'
+import { MirrorLeases } from './holds.ts'
 import { MirrorCopy } from './partition.ts'
 import { Removals } from './removals.ts'
 import { EarlierCopies } from './replaced.ts'
-import type { SelectedTopics, Selection } from './selection.ts'
+import type { SelectedTopics, MirrorTopicSelection } from './selection.ts'
 import type { MirrorLoss } from './losses.ts'
 
 interface FollowedTopicsOptions {
   readonly cluster: Cluster
-  readonly folder: MirrorFolder
-  readonly selection: Selection
+  readonly mirrorDir: MirrorDir
+  readonly selection: MirrorTopicSelection
   readonly fetcher: ReplicaFetcher
-  readonly commits: CommitCopy | undefined
-  readonly deletions: Deletions
+  readonly commits: GroupOffsetCopier | undefined
+  readonly deletions: DelayedDeletions
   /** The offsets that the mirror had lost before this run. */
   readonly losses: readonly MirrorLoss[]
   readonly now: () => number
@@ -53,10 +53,10 @@ interface FollowedTopicsOptions {
 export class FollowedTopics {
   readonly completeness: Completeness
   readonly #options: FollowedTopicsOptions
-  readonly #folder: MirrorFolder
+  readonly #mirrorDir: MirrorDir
   readonly #copies = new Map<string, MirrorCopy>()
   readonly #earlier: EarlierCopies
-  readonly #holds: Holds
+  readonly #leases: MirrorLeases
   /**
    * The previous log end offset of each partition that has lost the end of its log, by partition
    * name.
@@ -66,13 +66,13 @@ export class FollowedTopics {
   #hasNewLogStart = false
 
   constructor(options: FollowedTopicsOptions) {
-    const { folder } = options
+    const { mirrorDir } = options
     this.#options = options
-    this.#folder = folder
+    this.#mirrorDir = mirrorDir
     const ends = options.losses.filter(({ where }) => where === 'end')
-    this.#lostEnds = new Map(ends.map((each) => [nameOf(each), each.to]))
-    this.#holds = new Holds(folder.root, options.onNote)
-    this.completeness = new Completeness(folder, this.#mirrored, options)
+    this.#lostEnds = new Map(ends.map((each) => [nameOfPartition(each), each.to]))
+    this.#leases = new MirrorLeases(mirrorDir.logDir, options.onNote)
+    this.completeness = new Completeness(mirrorDir, this.#mirrored, options)
     this.#earlier = new EarlierCopies({ ...options, completeness: this.completeness })
   }
 
@@ -82,7 +82,7 @@ export class FollowedTopics {
 
   /** The names of the cluster's topics in the mirror. */
   get #mirrored(): readonly string[] {
-    const names = [...this.#folder.image.topics.keys()]
+    const names = [...this.#mirrorDir.image.topics.keys()]
     return this.#options.selection.internal ? names : names.filter((name) => name !== OFFSETS_TOPIC)
   }
 
@@ -96,26 +96,26 @@ export class FollowedTopics {
   ): Promise<void> {
     const { cluster } = this.#options
     const topicIds = new Map(this.#mirrored.map((name) => [name, this.#idOf(name)]))
-    const { listed, unlisted } = await this.#options.selection.of(cluster, catalog, topicIds)
+    const { listed, unlisted } = await this.#options.selection.select(cluster, catalog, topicIds)
     const settings = await readSettings(
       cluster,
       listed.map(({ name }) => name),
       mayRepeat,
     )
-    const isDeleted = await this.#earlier.findDeleted(cluster, listed, this.#holds.refills)
+    const isDeleted = await this.#earlier.findDeleted(cluster, listed, this.#leases.refills)
 
     // A restore takes its lease before it changes the cluster, so the leases are read after the
     // cluster has answered.
-    this.heedHolds()
-    const { failures } = this.#folder
-    const sound = listed.filter(({ name }) => !failures.has(name))
-    this.#holds.release((refill) => {
-      const topic = sound.find(({ name }) => name === refill.targetName)
+    this.applyLeases()
+    const { failures } = this.#mirrorDir
+    const openable = listed.filter(({ name }) => !failures.has(name))
+    this.#leases.release((refill) => {
+      const topic = openable.find(({ name }) => name === refill.targetName)
       if (topic?.topicId === refill.topicId && this.#options.deletions.areKept)
-        this.#earlier.setAsideRefilled(refill, isDeleted)
+        this.#earlier.retireRefilled(refill, isDeleted)
       return topic !== undefined
     })
-    const free = sound.filter((topic) => !this.#mustWait(topic))
+    const free = openable.filter((topic) => !this.#mustWait(topic))
     this.#follow(free.map((topic) => ({ ...topic, settings: settings.get(topic.name) })))
     this.#leaveOthers({ listed, unlisted }, isFirst)
   }
@@ -129,20 +129,20 @@ export class FollowedTopics {
       // A restore reads log start offsets from the checkpoint, which therefore must not change long
       // after the restore has taken its lease.
       this.#hasNewLogStart = false
-      await this.#folder.logs.checkpoint()
+      await this.#mirrorDir.logs.checkpoint()
     }
-    this.heedHolds()
+    this.applyLeases()
   }
 
   /**
    * Rereads the leases, suspends the compaction of leased topics, and stops copying the topics that
    * are restored in place.
    */
-  heedHolds(): void {
-    this.#holds.read()
-    this.#folder.suspendCompaction((topicId) => this.#holds.pathOf(topicId) !== undefined)
+  applyLeases(): void {
+    this.#leases.read()
+    this.#mirrorDir.suspendCompaction((topicId) => this.#leases.pathOf(topicId) !== undefined)
     for (const { name, topic, topicId } of this.#copies.values()) {
-      if (!this.#holds.isInPlace(topicId)) continue
+      if (!this.#leases.isInPlace(topicId)) continue
       this.#drop(name)
       this.completeness.leave(topic, 'held')
     }
@@ -153,39 +153,41 @@ export class FollowedTopics {
    * the restored records to the copy that they came from, or move that copy away.
    */
   #mustWait({ name, topicId }: ClusterTopic): boolean {
-    const ownId = this.#folder.image.topics.get(name)?.topicId
+    const ownId = this.#mirrorDir.image.topics.get(name)?.topicId
     if (ownId === undefined) return false
-    return this.#holds.isInPlace(ownId) || (ownId !== topicId && this.#holdOn(name) !== undefined)
+    return (
+      this.#leases.isInPlace(ownId) || (ownId !== topicId && this.#leasePathOf(name) !== undefined)
+    )
   }
 
-  #holdOn(topic: string): string | undefined {
-    return this.#holds.pathOf(this.#idOf(topic))
+  #leasePathOf(topic: string): string | undefined {
+    return this.#leases.pathOf(this.#idOf(topic))
   }
 
   #idOf(topic: string): string {
-    return this.#folder.image.topics.get(topic)?.topicId ?? ''
+    return this.#mirrorDir.image.topics.get(topic)?.topicId ?? ''
   }
 
   #follow(topics: readonly MirroredTopic[]): void {
-    const folder = this.#folder
+    const mirrorDir = this.#mirrorDir
     const added = new Set(
-      topics.filter(({ name, topicId }) => folder.image.topics.get(name)?.topicId !== topicId),
+      topics.filter(({ name, topicId }) => mirrorDir.image.topics.get(name)?.topicId !== topicId),
     )
     if (this.#options.deletions.areKept) {
       // The committed offsets were read before this catalog, so for the topics that it lacks they
       // are the final ones.
       this.writeCommits()
-      this.#earlier.setAsideReplaced(topics)
+      this.#earlier.retireReplaced(topics)
     } else {
-      const replaced = new Set(folder.replacedBy(topics).map(({ name }) => name))
+      const replaced = new Set(mirrorDir.replacedBy(topics).map(({ name }) => name))
       if (replaced.size > 0) this.#options.commits?.forget(({ topic }) => replaced.has(topic))
     }
     this.completeness.begin([...added].map(({ name }) => name))
-    this.#noteStrays(folder.update(topics))
+    this.#noteStrays(mirrorDir.update(topics))
     const others = new Set(this.#copies.keys())
     for (const topic of topics) {
       this.completeness.follow(topic)
-      if (folder.failures.has(topic.name)) continue
+      if (mirrorDir.failures.has(topic.name)) continue
       for (const [partition, { leader, leaderEpoch }] of topic.partitions.entries()) {
         const copy = this.#copyOf(topic, partition)
         others.delete(copy.name)
@@ -204,20 +206,23 @@ export class FollowedTopics {
    * @throws PartitionLockedError while a restore reads the copy
    */
   copyAnew(topic: string): void {
-    this.heedHolds()
-    const image = this.#folder.image.topics.get(topic)
-    if (image === undefined || this.#holdOn(topic) !== undefined) {
+    this.applyLeases()
+    const image = this.#mirrorDir.image.topics.get(topic)
+    if (image === undefined || this.#leasePathOf(topic) !== undefined) {
       throw new PartitionLockedError(
         `the copy of ${topic} has missed tombstones, and is not copied anew until the restore has finished`,
       )
     }
     const copies = this.copies.filter((each) => each.topic === topic)
-    this.#earlier.setAsideStale(image)
+    this.#earlier.retireStale(image)
     this.#hasNewLogStart = true
     for (const { name, topicId, partition, leader, leaderEpoch } of copies) {
       this.#drop(name)
       this.#lostEnds.delete(name)
-      const copy = this.#copyOf({ name: topic, topicId, isInternal: isKafkasOwn(topic) }, partition)
+      const copy = this.#copyOf(
+        { name: topic, topicId, isInternal: isKafkaInternalTopic(topic) },
+        partition,
+      )
       Object.assign(copy, { leader, leaderEpoch })
     }
     this.#options.fetcher.refresh()
@@ -227,15 +232,12 @@ export class FollowedTopics {
    * Writes a note for each partition directory that was renamed as a stray. The last note of a
    * topic has the command that restores all of its directories.
    */
-  #noteStrays(strays: readonly StrayFolder[]): void {
-    for (const [topic, own] of Map.groupBy(
-      strays,
-      ({ name }) => parsePartitionFolder(name)?.topic,
-    )) {
-      const dirs = own.map(({ aside }) => join(this.#folder.root, aside))
+  #noteStrays(strays: readonly StrayDir[]): void {
+    for (const [topic, own] of Map.groupBy(strays, ({ name }) => parsePartitionDir(name)?.topic)) {
+      const dirs = own.map(({ retiredName }) => join(this.#mirrorDir.logDir, retiredName))
       const remedy = `; ${restoreCommand(dirs, topic ?? '')} restores the earlier records`
       for (const each of own) {
-        const text = `${each.name} was renamed to ${each.aside}: ${each.why}`
+        const text = `${each.name} was renamed to ${each.retiredName}: ${each.reason}`
         this.#options.onNote(each === own.at(-1) ? text + remedy : text)
       }
     }
@@ -252,11 +254,11 @@ export class FollowedTopics {
       topic,
       partition,
       topicId,
-      log: this.#folder.log(topic, partition),
+      log: this.#mirrorDir.log(topic, partition),
       deletions: this.#options.deletions,
       lostEndOffset: this.#lostEnds.get(name),
       restoredEndOffset: this.#earlier.restoredEnds.get(name),
-      holds: this.#holds,
+      leases: this.#leases,
       now: this.#options.now,
       onNote: this.#options.onNote,
       onRemoved: (offsetCount) => {
@@ -283,14 +285,14 @@ export class FollowedTopics {
   #leaveOthers({ listed, unlisted }: SelectedTopics, isFirst: boolean): void {
     const followed = new Set(this.copies.map(({ topic }) => topic))
     const chosen = new Set(listed.map(({ name }) => name))
-    const { failures } = this.#folder
+    const { failures } = this.#mirrorDir
     for (const topic of this.#mirrored.filter((name) => !followed.has(name))) {
       const ifChosen = failures.has(topic) ? 'behind' : 'held'
       const why = chosen.has(topic) ? ifChosen : (unlisted.get(topic) ?? 'left-out')
-      const isNews =
+      const isChange =
         this.completeness.recordsOf(topic) !== why ||
         (isFirst && this.#options.selection.names(topic))
-      if (why === 'deleted' && isNews)
+      if (why === 'deleted' && isChange)
         this.#options.onNote(`the cluster has no topic ${topic} any more; its copy stays as it is`)
       this.completeness.leave(topic, why)
     }
@@ -307,18 +309,18 @@ export class FollowedTopics {
     this.#removals = new Removals()
   }
 
-  holdNotes(): string[] {
-    return this.#holds.notes(this.#folder.image.topics.values())
+  leaseNotes(): string[] {
+    return this.#leases.notes(this.#mirrorDir.image.topics.values())
   }
 
   /**
    * Returns an error for each reason why selected topics, which may have new records, are not
    * copied.
    */
-  leftTopics(): KafkatsError[] {
-    const refused = this.completeness.topicsThatAre('refused')
-    const held = this.completeness.topicsThatAre('held')
-    const errors = [...this.#folder.failures]
+  uncopiedTopicErrors(): KafkatsError[] {
+    const refused = this.completeness.topicsWithStatus('refused')
+    const held = this.completeness.topicsWithStatus('held')
+    const errors = [...this.#mirrorDir.failures]
       .filter(([topic]) => this.completeness.recordsOf(topic) !== 'left-out')
       .map(([, error]) => error)
     if (refused.length > 0) {

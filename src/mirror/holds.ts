@@ -7,10 +7,10 @@
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   hasLapsed,
-  type HeldTopic,
-  HOLD_DAYS,
-  type MirrorHold,
-  readHolds,
+  type LeasedTopic,
+  LEASE_DAYS,
+  type MirrorLease,
+  readLeases,
   releaseTopics,
 } from '../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
@@ -18,42 +18,42 @@ import { namesText } from '../internal-topics/placement/notes.ts'
 /**
  * The leases of a mirror as of the last `read`. Topics are identified by their ids in the mirror.
  */
-export class Holds {
-  readonly #root: string
+export class MirrorLeases {
+  readonly #logDir: string
   readonly #onNote: (text: string) => void
   readonly #paths = new Map<string, string>()
   readonly #inPlace = new Set<string>()
-  #finished: readonly MirrorHold[] = []
+  #finished: readonly MirrorLease[] = []
   /**
    * The path of a lease file that cannot be read. Such a lease may concern any topic, so it applies
    * to all.
    */
   #unreadable: string | undefined
 
-  constructor(root: string, onNote: (text: string) => void) {
+  constructor(logDir: string, onNote: (text: string) => void) {
     this.#onNote = onNote
-    this.#root = root
+    this.#logDir = logDir
   }
 
   /** Reads the lease files again, and removes those that have expired. */
   read(): void {
-    const { holds, unreadable } = readHolds(this.#root)
+    const { leases, unreadable } = readLeases(this.#logDir)
     this.#unreadable = unreadable[0]
-    this.#finished = holds.filter(({ stage }) => stage === 'finished')
+    this.#finished = leases.filter(({ stage }) => stage === 'finished')
     this.#paths.clear()
     this.#inPlace.clear()
-    for (const hold of holds) {
-      if (hasLapsed(hold)) {
-        releaseTopics(hold, () => true)
-        if (hold.stage === 'writing') {
+    for (const lease of leases) {
+      if (hasLapsed(lease)) {
+        releaseTopics(lease, () => true)
+        if (lease.stage === 'writing') {
           this.#onNote(
-            `the unfinished restore of ${namesText(hold.topics.map(({ targetName }) => targetName))} was not repeated for ${HOLD_DAYS} days, so the mirror no longer waits for it`,
+            `the unfinished restore of ${namesText(lease.topics.map(({ targetName }) => targetName))} was not repeated for ${LEASE_DAYS} days, so the mirror no longer waits for it`,
           )
         }
         continue
       }
-      for (const { topicId, isInPlace } of hold.topics) {
-        if (hold.stage !== 'finished') this.#paths.set(topicId, hold.path)
+      for (const { topicId, isInPlace } of lease.topics) {
+        if (lease.stage !== 'finished') this.#paths.set(topicId, lease.path)
         if (isInPlace) this.#inPlace.add(topicId)
       }
     }
@@ -76,7 +76,7 @@ export class Holds {
   }
 
   /** The topics that finished restores have written back to the cluster. */
-  get refills(): readonly HeldTopic[] {
+  get refills(): readonly LeasedTopic[] {
     return this.#finished.flatMap(({ topics }) => topics)
   }
 
@@ -84,10 +84,10 @@ export class Holds {
    * Calls `settle` for each of {@link refills} that no other restore reads, and removes the topic
    * from its lease if `settle` returns true.
    */
-  release(settle: (refill: HeldTopic) => boolean): void {
+  release(settle: (refill: LeasedTopic) => boolean): void {
     if (this.#finished.length === 0) return
-    for (const hold of this.#finished)
-      releaseTopics(hold, (each) => this.pathOf(each.topicId) === undefined && settle(each))
+    for (const lease of this.#finished)
+      releaseTopics(lease, (each) => this.pathOf(each.topicId) === undefined && settle(each))
     this.read()
   }
 

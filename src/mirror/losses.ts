@@ -11,17 +11,22 @@ import { BatchFetcher } from '../client/batch-fetcher.ts'
 import type { Catalog } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { HIGH_WATERMARK, listOffsets, LOG_START } from '../client/list-offsets.ts'
-import { nameOf } from '../client/place.ts'
-import { isPassing } from '../client/replica-fetcher/replica-fetcher.ts'
+import { nameOfPartition } from '../client/place.ts'
+import { isRetriableFetchError } from '../client/replica-fetcher/replica-fetcher.ts'
 import { TopicFetcher } from '../client/topic-fetcher.ts'
-import { TopicPartition } from '../client/topic-partition.ts'
+import { ClusterPartition } from '../client/topic-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { type LostOffsets, lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
-import { diskFileSystem, lockDataRoot } from '../storage/index.ts'
-import { Account, type AccountOptions, compactedAwayLoss, OLDER_COPY_HINT } from './account.ts'
+import { diskFileSystem, lockLogDir } from '../storage/index.ts'
+import {
+  MirrorStateFile,
+  type MirrorStateFileOptions,
+  compactedAwayLoss,
+  OLDER_COPY_HINT,
+} from './account.ts'
 import type { MirrorOrigin } from './folder.ts'
-import { Holds } from './holds.ts'
+import { MirrorLeases } from './holds.ts'
 import { LostSegments } from './lost-segments.ts'
 
 /**
@@ -38,10 +43,10 @@ export interface MirrorLoss {
   readonly isWholeLog: boolean
 }
 
-interface MendOptions extends MirrorOrigin, AccountOptions {
+interface RepairLossesOptions extends MirrorOrigin, MirrorStateFileOptions {
   readonly cluster: Cluster
   readonly catalog: Catalog
-  readonly root: string
+  readonly logDir: string
   readonly now: () => number
 }
 
@@ -52,41 +57,41 @@ interface MendOptions extends MirrorOrigin, AccountOptions {
  * @throws BrokerRefusedError and BrokerUnreachableError for a failure that may be transient, and
  * PartitionLockedError
  */
-export async function mendLosses(
+export async function repairLosses(
   losses: readonly MirrorLoss[],
-  options: MendOptions,
+  options: RepairLossesOptions,
 ): Promise<void> {
   if (losses.length === 0) return
-  const { root, internal, now, onNote } = options
-  const lock = lockDataRoot(diskFileSystem, root, {})
+  const { logDir, internal, now, onNote } = options
+  const lock = lockLogDir(diskFileSystem, logDir, {})
   try {
-    const account = new Account(root, options)
+    const stateFile = new MirrorStateFile(logDir, options)
     for (const loss of losses) {
       const { topic, partition } = loss
       if (topic === OFFSETS_TOPIC && !internal) {
         onNote('the mirror has lost committed offsets, and copies those that the cluster has now')
         continue
       }
-      for (const range of await copyAgain(loss, account, options)) {
+      for (const range of await copyAgain(loss, stateFile, options)) {
         const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
         const message = lostOffsetsText(topic, lost)
-        const dir = join(root, nameOf(loss))
+        const dir = join(logDir, nameOfPartition(loss))
         // `recover` cannot help if the whole log is gone: the mirror begins a new log after the
         // lost offsets, which `recover` takes for intact.
         const hint = loss.isWholeLog
           ? OLDER_COPY_HINT
           : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup`
-        const { lostOffsets = [] } = account.of(topic)
+        const { lostOffsets = [] } = stateFile.topicState(topic)
         if (lostOffsets.some((each) => covers(each, lost))) {
           onNote(message)
           continue
         }
         const timestamp = now()
-        account.change(topic, {
+        stateFile.change(topic, {
           lastGapTimestamp: timestamp,
           lostOffsets: [...lostOffsets, { ...lost, timestamp }],
         })
-        account.addLoss({ topic, message, hint })
+        stateFile.addLoss({ topic, message, hint })
       }
     }
   } finally {
@@ -110,11 +115,11 @@ type Span = Pick<MirrorLoss, 'from' | 'to'>
  */
 async function copyAgain(
   loss: MirrorLoss,
-  account: Account,
-  options: MendOptions,
+  stateFile: MirrorStateFile,
+  options: RepairLossesOptions,
 ): Promise<Span[]> {
-  const { cluster, root, keepMs, onNote } = options
-  const source = await sourceOf(loss, options)
+  const { cluster, logDir, keepMs, onNote } = options
+  const source = await clusterRangeOf(loss, options)
   if (source === undefined) return [loss]
   const from = lowest(highest(loss.from, source.from), loss.to)
   let to = highest(from, lowest(loss.to, source.to))
@@ -123,23 +128,24 @@ async function copyAgain(
   if (from < to && loss.where !== 'end') {
     const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
     const batches = new BatchFetcher(fetcher, source.leader, { startOffset: from, endOffset: to })
-    const segments = new LostSegments(join(root, nameOf(loss)), loss.from)
+    const segments = new LostSegments(join(logDir, nameOfPartition(loss)), loss.from)
     to = await segments.fetch(batches, { from, to })
     if (segments.skipsOffsets && loss.where === 'between') {
       // The cluster may have removed a lost tombstone whose key an earlier segment of the mirror still has.
-      account.doubtTombstones(loss.topic, loss.partition)
-      if (keepMs > 0) account.addLoss(compactedAwayLoss(loss.topic, `a part of ${nameOf(loss)}`))
+      stateFile.markMayLackTombstones(loss.topic, loss.partition)
+      if (keepMs > 0)
+        stateFile.addLoss(compactedAwayLoss(loss.topic, `a part of ${nameOfPartition(loss)}`))
     }
     segments.place()
   }
   if (from < to)
     onNote(
-      `the mirror has lost offsets ${from} to ${to - 1n} of ${nameOf(loss)}, and copies them again`,
+      `the mirror has lost offsets ${from} to ${to - 1n} of ${nameOfPartition(loss)}, and copies them again`,
     )
   // Offsets that the cluster has deleted are no loss with --keep 0, because the mirror would remove
   // them anyway.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
-  if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, account, options)
+  if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, stateFile, options)
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
   return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
 }
@@ -152,18 +158,18 @@ async function copyAgain(
 function reportKeptLog(
   loss: MirrorLoss,
   clusterStart: bigint,
-  account: Account,
-  { root, now }: MendOptions,
+  stateFile: MirrorStateFile,
+  { logDir, now }: RepairLossesOptions,
 ): void {
   const { topic } = loss
-  const part = `the whole log of ${nameOf(loss)}`
+  const part = `the whole log of ${nameOfPartition(loss)}`
   if (clusterStart > loss.from) {
-    account.change(topic, { lastGapTimestamp: now() })
+    stateFile.change(topic, { lastGapTimestamp: now() })
     const message = `the mirror has lost ${part}, and with it what it had kept of offsets ${loss.from} to ${clusterStart - 1n}, which the cluster has deleted`
-    return account.addLoss({ topic, message, hint: OLDER_COPY_HINT })
+    return stateFile.addLoss({ topic, message, hint: OLDER_COPY_HINT })
   }
-  const policy = readMetadataImage(root)?.topicConfigs.get(topic)?.get('cleanup.policy')
-  if (policy?.includes('compact') === true) account.addLoss(compactedAwayLoss(topic, part))
+  const policy = readMetadataImage(logDir)?.topicConfigs.get(topic)?.get('cleanup.policy')
+  if (policy?.includes('compact') === true) stateFile.addLoss(compactedAwayLoss(topic, part))
 }
 
 /**
@@ -171,19 +177,21 @@ function reportKeptLog(
  * its high watermark. Returns undefined if the cluster gives none, or if a restore needs the copy
  * to stay unchanged.
  */
-async function sourceOf(
+async function clusterRangeOf(
   loss: MirrorLoss,
-  { cluster, catalog, root, onNote }: MendOptions,
-): Promise<(Span & { readonly leader: TopicPartition }) | undefined> {
+  { cluster, catalog, logDir, onNote }: RepairLossesOptions,
+): Promise<(Span & { readonly leader: ClusterPartition }) | undefined> {
   const topic = catalog.topics.get(loss.topic)
-  const ownId = readMetadataImage(root)?.topics.get(loss.topic)?.topicId
+  const ownId = readMetadataImage(logDir)?.topics.get(loss.topic)?.topicId
   if (topic === undefined || topic.topicId !== ownId) return undefined
-  const holds = new Holds(root, onNote)
-  holds.read()
-  if (loss.where !== 'end' && holds.pathOf(ownId) !== undefined) return undefined
-  const at = (await listOffsets(cluster, [loss], [LOG_START, HIGH_WATERMARK])).get(nameOf(loss))
-  if (at instanceof KafkatsError && isPassing(at)) throw at
+  const leases = new MirrorLeases(logDir, onNote)
+  leases.read()
+  if (loss.where !== 'end' && leases.pathOf(ownId) !== undefined) return undefined
+  const at = (await listOffsets(cluster, [loss], [LOG_START, HIGH_WATERMARK])).get(
+    nameOfPartition(loss),
+  )
+  if (at instanceof KafkatsError && isRetriableFetchError(at)) throw at
   if (typeof at !== 'function') return undefined
-  const leader = new TopicPartition(cluster, loss.topic, loss.partition, topic)
+  const leader = new ClusterPartition(cluster, loss.topic, loss.partition, topic)
   return { leader, from: at(LOG_START).offset, to: at(HIGH_WATERMARK).offset }
 }

@@ -3,15 +3,15 @@
  * validates the options, repairs what the directory has lost, and then runs mirror/mirroring.ts.
  */
 import { readCatalog } from '../client/catalog.ts'
-import { Cluster, type ClusterOptions } from '../client/cluster.ts'
+import { Cluster, type ClusterClientOptions } from '../client/cluster.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { takeLosses } from './account.ts'
-import { holdsLogs, MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
-import { mendLosses } from './losses.ts'
+import { containsLogs, MirrorDir, type MirrorOrigin, readMirrorOrigin } from './folder.ts'
+import { repairLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
-import { Selection } from './selection.ts'
+import { MirrorTopicSelection } from './selection.ts'
 
 export type { MirrorOptions }
 
@@ -46,11 +46,11 @@ export interface MirrorResult {
  * and that no run has reported; what was copied stays
  */
 export async function mirror(
-  target: ClusterOptions,
+  target: ClusterClientOptions,
   root: string,
   options: MirrorOptions = {},
 ): Promise<MirrorResult> {
-  const stored = originOf(root)
+  const stored = readMirrorOrigin(root)
   // A mirror that began with Kafka's internal topics always copies them.
   const internal = options.internal === true || stored?.internal === true
   const keepMs = options.keepMs ?? defaultKeepMs(root, stored, options)
@@ -60,24 +60,24 @@ export async function mirror(
       { hint: 'use a directory for each; committed offsets are copied without --internal too' },
     )
   }
-  const selection = new Selection(options, internal)
+  const selection = new MirrorTopicSelection(options, internal)
   const { now = Date.now, onNote = () => undefined, once = false, signal } = options
   const failures: unknown[] = []
   let result: MirrorResult | undefined
   const cluster = await Cluster.connect(target)
-  let folder: MirrorFolder | undefined
+  let mirrorDir: MirrorDir | undefined
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     const image = stored && options.topics && readMetadataImage(root)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
-    const hasBegun = stored?.clusterId === catalog.clusterId && holdsLogs(root)
+    const hasBegun = stored?.clusterId === catalog.clusterId && containsLogs(root)
     const losses = (hasBegun && options.findLosses?.()) || []
-    await mendLosses(losses, { ...origin, cluster, catalog, root, now, once, onNote })
-    folder = MirrorFolder.open(root, origin)
+    await repairLosses(losses, { ...origin, cluster, catalog, logDir: root, now, once, onNote })
+    mirrorDir = MirrorDir.open(root, origin)
     const connect = (): Promise<Cluster> => Cluster.connect({ ...target, sameAs: cluster })
     const run = { ...options, keepMs, losses, connect }
-    const mirroring = new Mirroring(cluster, folder, selection, run)
+    const mirroring = new Mirroring(cluster, mirrorDir, selection, run)
     await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
     const { copies, groups, bytes } = mirroring
     const partitions = copies
@@ -85,7 +85,7 @@ export async function mirror(
       .map(({ name: partition, topicId, log: { logStartOffset, logEndOffset } }) => {
         return { partition, topicId, logStartOffset, logEndOffset }
       })
-    folder.close()
+    mirrorDir.close()
     const { clusterId } = catalog
     result = {
       root,
@@ -97,7 +97,7 @@ export async function mirror(
     }
   } catch (error) {
     failures.push(error)
-    folder?.abandon()
+    mirrorDir?.abandon()
   } finally {
     await cluster.close()
   }

@@ -5,22 +5,22 @@
  */
 import { type Catalog, readCatalog } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
-import { clusterError, isOfCluster } from '../client/refusal.ts'
-import { isPassing, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
+import { clusterError, isClusterError } from '../client/refusal.ts'
+import { isRetriableFetchError, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import { groupNotes, tombstonesText } from '../internal-topics/placement/mirror-state.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
-import { CommitCopy } from './commits.ts'
-import { Comparisons } from './comparisons.ts'
-import { Deletions } from './deletions.ts'
-import type { MirrorFolder } from './folder.ts'
+import { GroupOffsetCopier } from './commits.ts'
+import { KeyComparisons } from './comparisons.ts'
+import { DelayedDeletions } from './deletions.ts'
+import type { MirrorDir } from './folder.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import type { MirrorLoss } from './losses.ts'
 import type { MirrorCopy } from './partition.ts'
-import type { Selection, TopicChoice } from './selection.ts'
+import type { MirrorTopicSelection, TopicChoice } from './selection.ts'
 
 export interface MirrorOptions extends TopicChoice {
   /** Whether Kafka's internal topics are copied too. */
@@ -77,19 +77,19 @@ const LAST_RETRY_MS = 5000
 /** One run of a mirror. */
 export class Mirroring {
   readonly #cluster: Cluster
-  readonly #folder: MirrorFolder
+  readonly #mirrorDir: MirrorDir
   readonly #options: MirrorOptions
-  readonly #following: ReplicaFetcher
+  readonly #fetcher: ReplicaFetcher
   readonly #changed = new Condition()
   /**
    * The copier of the groups' offsets. Undefined if the cluster's `__consumer_offsets` is copied as
    * a topic.
    */
-  readonly #commits: CommitCopy | undefined
+  readonly #commits: GroupOffsetCopier | undefined
   readonly #now: () => number
-  readonly #deletions: Deletions
+  readonly #deletions: DelayedDeletions
   readonly #topics: FollowedTopics
-  readonly #comparisons: Comparisons
+  readonly #comparisons: KeyComparisons
   /**
    * The start time of the last refresh that has read the groups. Undefined before the first one.
    */
@@ -101,7 +101,12 @@ export class Mirroring {
   #reported: ReadonlySet<string> = new Set()
   bytes = 0
 
-  constructor(cluster: Cluster, folder: MirrorFolder, selection: Selection, options: RunOptions) {
+  constructor(
+    cluster: Cluster,
+    mirrorDir: MirrorDir,
+    selection: MirrorTopicSelection,
+    options: RunOptions,
+  ) {
     const {
       once = false,
       giveUpMs = cluster.settings.retryTimeoutMs,
@@ -113,12 +118,13 @@ export class Mirroring {
       onRemoval = (text) => this.#note(text),
     } = options
     this.#cluster = cluster
-    this.#folder = folder
+    this.#mirrorDir = mirrorDir
     this.#options = options
     this.#now = now
-    this.#deletions = new Deletions(folder.root, options.keepMs, now)
-    if (!selection.internal) this.#commits = new CommitCopy(folder.offsetsLog(), this.#deletions)
-    this.#following = new ReplicaFetcher({
+    this.#deletions = new DelayedDeletions(mirrorDir.logDir, options.keepMs, now)
+    if (!selection.internal)
+      this.#commits = new GroupOffsetCopier(mirrorDir.offsetsLog(), this.#deletions)
+    this.#fetcher = new ReplicaFetcher({
       cluster,
       once,
       giveUpMs,
@@ -132,13 +138,13 @@ export class Mirroring {
     })
     this.#topics = new FollowedTopics({
       cluster,
-      folder,
+      mirrorDir,
       selection,
       now,
       once,
       losses,
       onRemoval,
-      fetcher: this.#following,
+      fetcher: this.#fetcher,
       commits: this.#commits,
       deletions: this.#deletions,
       onNote: (text) => this.#note(text),
@@ -146,7 +152,7 @@ export class Mirroring {
         if (!once) this.#refreshSoon()
       },
     })
-    this.#comparisons = new Comparisons({
+    this.#comparisons = new KeyComparisons({
       topics: this.#topics,
       connect,
       once,
@@ -168,7 +174,7 @@ export class Mirroring {
     const onAbort = (): void => this.#changed.notifyAll()
     signal?.addEventListener('abort', onAbort)
     const background = BackgroundWork.start({
-      logs: this.#folder.logs,
+      logs: this.#mirrorDir.logs,
       // A run with `once` does not compact, so that the copy ends up as what the cluster has.
       config: new BrokerConfig({ 'log.cleaner.enable': String(!once) }),
       readOnly: false,
@@ -176,18 +182,18 @@ export class Mirroring {
       onFailure: (task, error) => this.#note(`${task}: ${String(error)}`),
     })
     try {
-      this.#topics.heedHolds()
+      this.#topics.applyLeases()
       await this.#begin(catalog)
       await this.#keepFresh()
     } finally {
       signal?.removeEventListener('abort', onAbort)
       await this.#comparisons.stop()
       await background.stop()
-      await this.#following.stop().finally(() => this.#topics.noteRemovals())
+      await this.#fetcher.stop().finally(() => this.#topics.noteRemovals())
     }
     this.#record()
     this.#topics.noteRemovals()
-    this.#folder.logs.deleteOldSegments()
+    this.#mirrorDir.logs.deleteOldSegments()
     if (this.#isAborted) this.#noteStop()
     else this.#ensureComplete()
   }
@@ -209,9 +215,9 @@ export class Mirroring {
         await this.#refresh(known)
         return this.#report(REPORT_MS)
       } catch (error) {
-        if (!isOfCluster(error)) throw error
+        if (!isClusterError(error)) throw error
         this.#record()
-        if (!isPassing(error) || Date.now() >= giveUpAt) throw error
+        if (!isRetriableFetchError(error) || Date.now() >= giveUpAt) throw error
       }
       known = undefined
       await this.#changed.wait(FIRST_RETRY_MS)
@@ -223,7 +229,7 @@ export class Mirroring {
     const { refreshMs = REFRESH_MS } = this.#options
     let refreshedAt = Date.now()
     let retryMs = FIRST_RETRY_MS
-    while (!this.#isAborted && this.#goOn()) {
+    while (!this.#isAborted && this.#hasMoreWork()) {
       const left =
         refreshedAt + Math.min(this.#isStale ? retryMs : Infinity, refreshMs) - Date.now()
       if (left > 0) {
@@ -255,8 +261,8 @@ export class Mirroring {
    * `once`, keys are compared only after all records are copied, so that retention deletes none
    * meanwhile.
    */
-  #goOn(): boolean {
-    const { isOver, isStopped } = this.#following
+  #hasMoreWork(): boolean {
+    const { isOver, isStopped } = this.#fetcher
     if (isStopped) return false
     if (isOver || this.#options.once !== true) this.#comparisons.begin()
     return !isOver || this.#comparisons.isRunning
@@ -278,14 +284,14 @@ export class Mirroring {
     await this.#topics.update(catalog, { isFirst, mayRepeat })
     this.#record()
     // Readers of the directory rely on its checkpoint files.
-    await this.#folder.logs.checkpoint()
+    await this.#mirrorDir.logs.checkpoint()
 
-    if (!isFirst) this.#following.refresh()
+    if (!isFirst) this.#fetcher.refresh()
     if (!isFirst && once) return
     await this.#commits?.read(cluster, mayRepeat)
     this.#listedMs = startMs
     if (!once && this.#commits?.failure !== undefined) this.#isStale = true
-    if (isFirst) this.#following.refresh()
+    if (isFirst) this.#fetcher.refresh()
   }
 
   /**
@@ -294,7 +300,7 @@ export class Mirroring {
    */
   #record(): void {
     const { once = false } = this.#options
-    const failing = this.#following.failing(REPORT_MS)
+    const failing = this.#fetcher.failing(REPORT_MS)
     this.#topics.writeCommits()
     this.#deletions.save()
     this.#topics.completeness.record({
@@ -315,7 +321,7 @@ export class Mirroring {
     const { unreadGroups = [] } = this.#commits ?? {}
     // Partitions are grouped by message, because an unresponsive broker makes many of them fail
     // alike.
-    const failing = Map.groupBy([...this.#following.failing(forMs)], ([, { message }]) => message)
+    const failing = Map.groupBy([...this.#fetcher.failing(forMs)], ([, { message }]) => message)
     const texts = new Set([
       ...Array.from(failing, ([message, own]) => {
         const others = own.length === 1 ? 'is' : `and ${own.length - 1} more are`
@@ -330,11 +336,11 @@ export class Mirroring {
       ),
       ...this.#topics.completeness.notes(),
       ...groupNotes(unreadGroups),
-      ...this.#topics.holdNotes(),
+      ...this.#topics.leaseNotes(),
       // With `once`, the first of these errors is thrown at the end of the run, so it needs no
       // note.
       ...this.#topics
-        .leftTopics()
+        .uncopiedTopicErrors()
         .slice(Number(this.#options.once === true))
         .map(({ message }) => message),
     ])
@@ -343,7 +349,7 @@ export class Mirroring {
   }
 
   #noteStop(): void {
-    const behind = this.#topics.completeness.topicsThatAre('behind')
+    const behind = this.#topics.completeness.topicsWithStatus('behind')
     if (behind.length === 0 && this.#listedMs !== undefined) return
     const what = behind.length === 0 ? 'its topics' : namesText(behind)
     this.#note(
@@ -354,8 +360,8 @@ export class Mirroring {
   #ensureComplete(): void {
     this.#report(0)
     const [first = this.#commits?.failure] = [
-      ...this.#topics.leftTopics(),
-      ...this.#following.failing(0).values(),
+      ...this.#topics.uncopiedTopicErrors(),
+      ...this.#fetcher.failing(0).values(),
       ...this.#comparisons.failures.values(),
     ]
     if (first !== undefined) throw first

@@ -11,11 +11,11 @@ import { isRepartitionTopic } from '../internal-topics/internal-topics.ts'
 import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../records/batches.ts'
-import { copyAside } from '../server/adopt/copy-partition.ts'
+import { copyToStrayDir } from '../server/adopt/copy-partition.ts'
 import { batchFrom, type Log } from '../storage/index.ts'
-import type { Deletions } from './deletions.ts'
+import type { DelayedDeletions } from './deletions.ts'
 import { fillGap } from './gap.ts'
-import type { Holds } from './holds.ts'
+import type { MirrorLeases } from './holds.ts'
 import { repeatsStart } from './repeated-start.ts'
 
 interface MirrorCopyOptions {
@@ -23,7 +23,7 @@ interface MirrorCopyOptions {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
-  readonly deletions: Deletions
+  readonly deletions: DelayedDeletions
   /** The previous log end offset, if the mirror has lost the end of this log. */
   readonly lostEndOffset: bigint | undefined
   /**
@@ -31,7 +31,7 @@ interface MirrorCopyOptions {
    * deleted them again.
    */
   readonly restoredEndOffset: bigint | undefined
-  readonly holds: Holds
+  readonly leases: MirrorLeases
   readonly now: () => number
   readonly onNote: (text: string) => void
   /** Called with the number of offsets that the copy had, and removed because the cluster has deleted them. */
@@ -86,9 +86,9 @@ export class MirrorCopy extends PartitionCopy {
         const { logEndOffset, segments } = log
         const first = segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? segments[0]
         const fromSegment = first?.baseOffset ?? 0n
-        const aside = copyAside(log.dir, log.dir, { topicId, link: false, fromSegment })
+        const savedDir = copyToStrayDir(log.dir, log.dir, { topicId, link: false, fromSegment })
         onNote(
-          `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(aside)}, and ${restoreCommand(aside, options.topic)} restores that`,
+          `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(savedDir)}, and ${restoreCommand(savedDir, options.topic)} restores that`,
         )
       },
     })
@@ -98,8 +98,8 @@ export class MirrorCopy extends PartitionCopy {
   /**
    * Whether a restore has a lease on the copy (mirror/holds.ts), so that nothing may be removed.
    */
-  get isHeld(): boolean {
-    return this.#options.holds.pathOf(this.topicId) !== undefined
+  get isLeased(): boolean {
+    return this.#options.leases.pathOf(this.topicId) !== undefined
   }
 
   /** Whether the copy has not yet regained the offsets that it has lost at its end. */
@@ -112,12 +112,12 @@ export class MirrorCopy extends PartitionCopy {
     return this.#target === undefined
   }
 
-  override take(data: PartitionData): number {
+  override applyResponse(data: PartitionData): number {
     const { log } = this
     if (log.sizeInBytes === 0) this.emptyMs = this.#options.now()
     else if (Buffer.isBuffer(data.records)) this.#findCleaned(data.records)
     const bytes = this.#apply(data)
-    if (divergingEpochOf(data) === undefined) this.#reach(data.highWatermark)
+    if (divergingEpochOf(data) === undefined) this.#trackHighWatermark(data.highWatermark)
     return bytes
   }
 
@@ -131,7 +131,7 @@ export class MirrorCopy extends PartitionCopy {
     onCleanedEnd()
   }
 
-  #reach(highWatermark: bigint): void {
+  #trackHighWatermark(highWatermark: bigint): void {
     const { logEndOffset } = this.log
     const latest = { offset: highWatermark, seenMs: this.#options.now() }
     // After an unclean election the high watermark may be lower than before.
@@ -147,7 +147,8 @@ export class MirrorCopy extends PartitionCopy {
     const { deletions, onNote } = this.#options
     const { records, logStartOffset = -1n } = data
     const key = `${this.topicId}/${this.partition}`
-    const due = logStartOffset < 0n || this.isHeld ? undefined : deletions.see(key, logStartOffset)
+    const due =
+      logStartOffset < 0n || this.isLeased ? undefined : deletions.observe(key, logStartOffset)
     if (this.#keepsRecords && Buffer.isBuffer(records)) {
       if (logStartOffset === this.log.logEndOffset && repeatsStart(this.log, records)) {
         onNote(
@@ -157,7 +158,7 @@ export class MirrorCopy extends PartitionCopy {
       const taken = this.#takeEndOfBatch(records)
       if (taken > 0) return taken
     }
-    return this.#countRemoved(() => super.take({ ...data, logStartOffset: due ?? -1n }))
+    return this.#countRemoved(() => super.applyResponse({ ...data, logStartOffset: due ?? -1n }))
   }
 
   /**
@@ -173,7 +174,7 @@ export class MirrorCopy extends PartitionCopy {
     if (range.logStartOffset <= log.logEndOffset) return follow()
     const isBeginning = !wasComplete() && (log.sizeInBytes === 0 || this.emptyMs !== undefined)
     if (isBeginning && !this.#keepsRecords) return follow()
-    if (isBeginning && !this.isHeld && !isRepartitionTopic(this.topic))
+    if (isBeginning && !this.isLeased && !isRepartitionTopic(this.topic))
       return this.#beginAgain(range)
     // Offsets that the mirror has lost were copied once, so they are reported as a loss and not as
     // a gap.
@@ -194,15 +195,15 @@ export class MirrorCopy extends PartitionCopy {
    */
   #beginAgain(range: LeaderRange): void {
     const { log, name, topic, topicId } = this
-    const aside = copyAside(log.dir, log.dir, { topicId, link: true })
+    const savedDir = copyToStrayDir(log.dir, log.dir, { topicId, link: true })
     super.outOfRange(range)
     this.#options.onNote(
-      `the cluster deleted the first records of ${name} while they were copied, so the copy begins at offset ${range.logStartOffset}; the mirror keeps what it had in ${basename(aside)}, and ${restoreCommand(aside, topic)} restores that`,
+      `the cluster deleted the first records of ${name} while they were copied, so the copy begins at offset ${range.logStartOffset}; the mirror keeps what it had in ${basename(savedDir)}, and ${restoreCommand(savedDir, topic)} restores that`,
     )
   }
 
   get #keepsRecords(): boolean {
-    return (this.#options.deletions.areKept || this.isHeld) && this.log.sizeInBytes > 0
+    return (this.#options.deletions.areKept || this.isLeased) && this.log.sizeInBytes > 0
   }
 
   /**

@@ -8,14 +8,14 @@ import { basename, dirname, join } from 'node:path'
 import type { ClusterTopic } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { listOffsets, LOG_START } from '../client/list-offsets.ts'
-import { nameOf } from '../client/place.ts'
+import { nameOfPartition } from '../client/place.ts'
 import { runToCompletion } from '../base/concurrency/steps.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   earlierRestoreCommand,
   UNFINISHED_TOPIC,
 } from '../internal-topics/placement/mirror-directory.ts'
-import type { HeldTopic, RefilledPartition } from '../internal-topics/placement/mirror-holds.ts'
+import type { LeasedTopic, RefilledPartition } from '../internal-topics/placement/mirror-holds.ts'
 import { copyFiles } from '../server/adopt/copy-partition.ts'
 import {
   diskFileSystem as fs,
@@ -23,18 +23,18 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   removeTree,
-  REPLACED_TOPICS_FOLDER,
+  REPLACED_TOPICS_DIR,
   writeOffsetCheckpoint,
 } from '../storage/index.ts'
 import { writeMirrorState } from './account.ts'
-import type { CommitCopy } from './commits.ts'
+import type { GroupOffsetCopier } from './commits.ts'
 import type { Completeness } from './completeness.ts'
-import { MirrorFolder } from './folder.ts'
+import { MirrorDir } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 
 interface EarlierCopiesOptions {
-  readonly folder: MirrorFolder
-  readonly commits: CommitCopy | undefined
+  readonly mirrorDir: MirrorDir
+  readonly commits: GroupOffsetCopier | undefined
   readonly completeness: Completeness
   readonly now: () => number
   readonly onNote: (text: string) => void
@@ -63,14 +63,14 @@ export class EarlierCopies {
   }
 
   /** Retires the copies of the topics whose names belong to new topics in the cluster. */
-  setAsideReplaced(topics: readonly ClusterTopic[]): void {
-    const { folder, commits, completeness, onNote } = this.#options
+  retireReplaced(topics: readonly ClusterTopic[]): void {
+    const { mirrorDir, commits, completeness, onNote } = this.#options
     const replaced = new Set<string>()
-    for (const topic of folder.replacedBy(topics)) {
+    for (const topic of mirrorDir.replacedBy(topics)) {
       const { name } = topic
       completeness.leave(name, 'deleted')
-      const dir = this.#copyAside(topic)
-      folder.remove(topic)
+      const dir = this.#saveEarlierCopy(topic)
+      mirrorDir.remove(topic)
       replaced.add(name)
       onNote(
         `${name} was deleted and created again; ${earlierRestoreCommand(fs, dir, name)} restores the earlier topic`,
@@ -79,7 +79,7 @@ export class EarlierCopies {
     commits?.forget(({ topic }) => replaced.has(topic))
     // A run that was killed here may have left committed offsets of topics that it had already
     // removed.
-    commits?.stored.removeDurably(({ topic }) => !folder.image.topics.has(topic))
+    commits?.stored.removeDurably(({ topic }) => !mirrorDir.image.topics.has(topic))
   }
 
   /**
@@ -89,7 +89,7 @@ export class EarlierCopies {
   async findDeleted(
     cluster: Cluster,
     topics: readonly ClusterTopic[],
-    refills: readonly HeldTopic[],
+    refills: readonly LeasedTopic[],
   ): Promise<IsDeleted> {
     const ids = new Set(topics.map(({ topicId }) => topicId))
     const places = refills
@@ -100,7 +100,7 @@ export class EarlierCopies {
     if (places.length === 0) return () => false
     const listed = await listOffsets(cluster, places, [LOG_START])
     return (topic, { partition, endOffset }) => {
-      const at = listed.get(nameOf({ topic, partition }))
+      const at = listed.get(nameOfPartition({ topic, partition }))
       return typeof at === 'function' && at(LOG_START).offset >= BigInt(endOffset)
     }
   }
@@ -109,28 +109,28 @@ export class EarlierCopies {
    * Retires the copy of a topic that a restore has refilled. Its refilled partitions then begin
    * with the restored records, so that no record is in the copy twice.
    */
-  setAsideRefilled({ targetName: name, topicId, refilled }: HeldTopic, isDeleted: IsDeleted): void {
-    const { folder, commits, completeness, onNote } = this.#options
-    const topic = folder.image.topics.get(name)
+  retireRefilled({ targetName: name, topicId, refilled }: LeasedTopic, isDeleted: IsDeleted): void {
+    const { mirrorDir, commits, completeness, onNote } = this.#options
+    const topic = mirrorDir.image.topics.get(name)
     if (topic?.topicId !== topicId) return
     for (const { partition, baseOffset, endOffset } of refilled.filter((it) =>
       isDeleted(name, it),
     )) {
-      if (BigInt(baseOffset) <= folder.log(name, partition).logEndOffset)
-        this.restoredEnds.set(nameOf({ topic: name, partition }), BigInt(endOffset))
+      if (BigInt(baseOffset) <= mirrorDir.log(name, partition).logEndOffset)
+        this.restoredEnds.set(nameOfPartition({ topic: name, partition }), BigInt(endOffset))
     }
     const starts = new Map(
       refilled
         .filter((each) => !isDeleted(name, each))
         .map(({ partition, baseOffset }) => [partition, BigInt(baseOffset)] as const)
-        .filter(([partition, start]) => folder.log(name, partition).logStartOffset < start),
+        .filter(([partition, start]) => mirrorDir.log(name, partition).logStartOffset < start),
     )
     if (starts.size === 0) return
     completeness.leave(name, 'deleted')
-    const dir = this.#copyAside(topic)
+    const dir = this.#saveEarlierCopy(topic)
     commits?.forget((each) => each.topic === name && starts.has(each.partition))
     for (const [partition, start] of starts)
-      folder.log(name, partition).truncateFullyAndStartAt(start)
+      mirrorDir.log(name, partition).truncateFullyAndStartAt(start)
     onNote(
       `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}, and ${earlierRestoreCommand(fs, dir, name)} restores it`,
     )
@@ -140,14 +140,14 @@ export class EarlierCopies {
    * Retires and empties the copy of a topic that has missed tombstones. The topic's offsets stay
    * valid, so the committed offsets are kept.
    */
-  setAsideStale(topic: TopicImage): void {
-    const { folder, completeness, onNote } = this.#options
+  retireStale(topic: TopicImage): void {
+    const { mirrorDir, completeness, onNote } = this.#options
     const { name, partitions } = topic
     completeness.markStale(name)
-    const dir = this.#copyAside(topic)
+    const dir = this.#saveEarlierCopy(topic)
     completeness.renew(name, () => {
       for (const partition of partitions.keys())
-        folder.log(name, partition).truncateFullyAndStartAt(0n)
+        mirrorDir.log(name, partition).truncateFullyAndStartAt(0n)
     })
     onNote(
       `the cluster has removed tombstones or transaction markers of ${name} before they were copied, so the topic is copied anew; the earlier copy is in ${dir}`,
@@ -160,14 +160,14 @@ export class EarlierCopies {
    * a crash leaves at worst a second copy.
    * @returns the path of the new log directory
    */
-  #copyAside(topic: TopicImage): string {
-    const { folder, commits, completeness, now } = this.#options
-    const parent = join(folder.root, REPLACED_TOPICS_FOLDER, topic.name)
+  #saveEarlierCopy(topic: TopicImage): string {
+    const { mirrorDir, commits, completeness, now } = this.#options
+    const parent = join(mirrorDir.logDir, REPLACED_TOPICS_DIR, topic.name)
     const staged = join(parent, UNFINISHED_TOPIC)
     if (fs.exists(staged)) removeTree(fs, staged)
-    const logs = topic.partitions.map((_, partition) => folder.log(topic.name, partition))
+    const logs = topic.partitions.map((_, partition) => mirrorDir.log(topic.name, partition))
     linkLogs(logs, staged, topic.topicId)
-    const own = MirrorFolder.openAround(staged, topic, folder.image.topicConfigs.get(topic.name))
+    const own = MirrorDir.openAround(staged, topic, mirrorDir.image.topicConfigs.get(topic.name))
     try {
       new MirroredOffsets(own.offsetsLog()).commit(
         commits?.stored.commits.filter((each) => each.topic === topic.name) ?? [],
@@ -175,24 +175,26 @@ export class EarlierCopies {
     } finally {
       own.close()
     }
-    writeMirrorState(staged, completeness.stateAside(topic.name))
+    writeMirrorState(staged, completeness.stateOfSingleTopic(topic.name))
     const dir = unusedPath(parent, now())
     fs.rename(staged, dir)
-    for (const each of [parent, dirname(parent), folder.root]) fs.syncDirectory(each)
+    for (const each of [parent, dirname(parent), mirrorDir.logDir]) fs.syncDirectory(each)
     return dir
   }
 }
 
-function linkLogs(logs: readonly Log[], root: string, topicId: string): void {
+function linkLogs(logs: readonly Log[], logDir: string, topicId: string): void {
   for (const log of logs) {
     // Only closed segments are hard-linked, which takes no space, so the active one is rolled
     // first.
     if (log.segments.at(-1)?.size !== 0) log.roll()
-    runToCompletion(copyFiles(fs, log.dir, join(root, basename(log.dir)), { topicId, link: true }))
+    runToCompletion(
+      copyFiles(fs, log.dir, join(logDir, basename(log.dir)), { topicId, link: true }),
+    )
   }
   const write = (name: string, offsetOf: (log: Log) => bigint): void => {
     const offsets = new Map(logs.map((log) => [basename(log.dir), offsetOf(log)]))
-    writeOffsetCheckpoint(fs, join(root, name), offsets)
+    writeOffsetCheckpoint(fs, join(logDir, name), offsets)
   }
   write(LOG_START_OFFSET_CHECKPOINT_NAME, (log) => log.logStartOffset)
   write(RECOVERY_POINT_CHECKPOINT_NAME, (log) => log.logEndOffset)

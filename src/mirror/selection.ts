@@ -10,7 +10,7 @@ import { refusal } from '../client/refusal.ts'
 import { TopicPattern } from '../internal-topics/topic-pattern.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../internal-topics/internal-topics.ts'
 
 const ALL = '.*'
 
@@ -37,7 +37,7 @@ export interface SelectedTopics {
  * The user's selection of topics to mirror. The regular expressions are the user's own, so matching
  * them has no time limit.
  */
-export class Selection {
+export class MirrorTopicSelection {
   readonly #wanted: ReadonlyMap<string, TopicPattern>
   readonly #excluded: readonly TopicPattern[]
   /** Whether Kafka's internal topics are selected too. */
@@ -82,7 +82,7 @@ export class Selection {
    * @param topicIds the ids of the mirror's topics, by name
    * @throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic
    */
-  async of(
+  async select(
     cluster: Cluster,
     catalog: Catalog,
     topicIds: ReadonlyMap<string, string>,
@@ -93,7 +93,7 @@ export class Selection {
       isChosen(name, isInternal),
     )
     const missing = mirrored.filter(
-      (name) => !catalog.topics.has(name) && isChosen(name, isKafkasOwn(name)),
+      (name) => !catalog.topics.has(name) && isChosen(name, isKafkaInternalTopic(name)),
     )
     const unlisted = await askByName(cluster, missing)
     const refused = [...topicIds].filter(([name]) => unlisted.get(name) === 'refused')
@@ -129,7 +129,7 @@ export class Selection {
   #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
     const ordinary = new Set(
       [...topics.keys(), ...mirrored].filter(
-        (name) => !(topics.get(name)?.isInternal ?? isKafkasOwn(name)),
+        (name) => !(topics.get(name)?.isInternal ?? isKafkaInternalTopic(name)),
       ),
     )
     const found = new Map(Array.from(this.#wanted, ([text, each]) => [text, each.among(ordinary)]))

@@ -12,7 +12,7 @@ import type { Cluster } from '../client/cluster.ts'
 import { LAST_STABLE, listOffsets, LOG_START } from '../client/list-offsets.ts'
 import { clusterError, refusal, TopicGoneError } from '../client/refusal.ts'
 import { TopicFetcher } from '../client/topic-fetcher.ts'
-import { TopicPartition } from '../client/topic-partition.ts'
+import { ClusterPartition } from '../client/topic-partition.ts'
 import type { Batch } from '../records/batch.ts'
 import type { Log } from '../storage/index.ts'
 import type { MirrorCopy } from './partition.ts'
@@ -57,7 +57,7 @@ export async function hasStaleKeys(
   const leaders = await cluster.leadersOf(topic)
   if (leaders.topicId !== topicId) throw new TopicGoneError(cluster.bootstrap, topic)
   const fetcher = new TopicFetcher(cluster, 'read_committed')
-  const source = new TopicPartition(cluster, topic, partition, leaders)
+  const source = new ClusterPartition(cluster, topic, partition, leaders)
   let range = await rangeOf(cluster, copy)
   const { lastStableOffset: open, logEndOffset } = copy.log
   if (open < logEndOffset && open < range.endOffset) {

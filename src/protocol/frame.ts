@@ -117,10 +117,13 @@ export function writeResponseInSteps<T>(
   )
   message.write(writer, value, version)
   const chunks = writer.chunks()
-  return chunks === undefined ? rest(writer, options.keptBytes) : frameOf(writer, chunks)
+  return chunks === undefined ? finishInSteps(writer, options.keptBytes) : frameOf(writer, chunks)
 }
 
-function* rest(writer: ProtocolWriter, keptBytes?: number): Generator<void, ResponseFrame, void> {
+function* finishInSteps(
+  writer: ProtocolWriter,
+  keptBytes?: number,
+): Generator<void, ResponseFrame, void> {
   const { chunks, tail } = yield* writer.chunksInSteps(keptBytes)
   return frameOf(writer, chunks, tail)
 }
@@ -177,7 +180,7 @@ export function writeRequestChunks<T>(
 ): readonly Buffer[] {
   const writer = new ProtocolWriter(undefined, UNCOPIED_BYTES)
   writeUnsizedRequest(writer, ...request)
-  return runToCompletion(rest(writer)).chunks as readonly Buffer[]
+  return runToCompletion(finishInSteps(writer)).chunks as readonly Buffer[]
 }
 
 /** {@link writeRequest} in steps of some 64 KiB, for a request without slices of files. */
@@ -186,7 +189,7 @@ export function* writeRequestInSteps<T>(
 ): Generator<void, Buffer, void> {
   const writer = new ProtocolWriter(undefined, PIECE_BYTES)
   writeUnsizedRequest(writer, ...request)
-  const { chunks } = yield* rest(writer)
+  const { chunks } = yield* finishInSteps(writer)
   const frame = Buffer.concat(chunks as readonly Buffer[])
   // Sending copies the frame again, so let other work run between the two copies.
   yield

@@ -46,7 +46,7 @@ const REREAD_TEXT_BYTES = 256 * 1024
 const PAUSE = new Error('a pause in reading')
 
 /** A position in a message, with what is left of the reader's limits at that position. */
-interface Progress {
+interface ReadPosition {
   readonly index: number
   readonly elementsLeft: number
   readonly textBytesLeft: number
@@ -56,7 +56,7 @@ interface Progress {
 /** The elements of an array that have been decoded so far, and the position after them. */
 interface ReadElements {
   readonly elements: unknown[]
-  readonly end: Progress
+  readonly end: ReadPosition
 }
 
 /** The text form of the all-zero UUID, which stands for "no id". */
@@ -98,9 +98,9 @@ export class ProtocolReader extends Reader {
   /** The number of tagged fields read so far. */
   #tags = 0
   /** The start of the message whose reading has paused, or undefined if none has. */
-  #paused: Progress | undefined
+  #paused: ReadPosition | undefined
   /** The start of the message of the last call of {@link readSome}. */
-  #start: Progress | undefined
+  #start: ReadPosition | undefined
   /**
    * The long arrays that {@link readSome} has decoded wholly or in part, by the buffer index of
    * their first element.
@@ -192,7 +192,7 @@ export class ProtocolReader extends Reader {
     this.#arrays = undefined
   }
 
-  #progress(): Progress {
+  #progress(): ReadPosition {
     return {
       index: this.index,
       elementsLeft: this.#elementsLeft,
@@ -201,7 +201,7 @@ export class ProtocolReader extends Reader {
     }
   }
 
-  #goTo(progress: Progress): void {
+  #goTo(progress: ReadPosition): void {
     this.returnTo(progress.index)
     this.#elementsLeft = progress.elementsLeft
     this.#textBytesLeft = progress.textBytesLeft

@@ -30,7 +30,7 @@ export type Records = Buffer | RecordsSlice
  * A function that writes the remaining elements of an array, which were deferred because the
  * current piece was full.
  */
-type Rest = (writer: ProtocolWriter) => void
+type DeferredElements = (writer: ProtocolWriter) => void
 
 /**
  * The end of a long message that is not kept in memory. It has been encoded once to find its size,
@@ -55,7 +55,7 @@ export interface Tail {
  * slices in the order in which to send them.
  */
 export class ProtocolWriter extends Writer {
-  readonly #seams: { readonly at: number; readonly slice: Records | Rest }[] = []
+  readonly #seams: { readonly at: number; readonly slice: Records | DeferredElements }[] = []
   readonly #pieceBytes: number
   #message: MessageShape | undefined
   #flexible = false
@@ -167,10 +167,10 @@ export class ProtocolWriter extends Writer {
   nullableData(value: Buffer | null): this {
     this.#writeLength(value === null ? -1 : value.length)
     if (value === null) return this
-    return value.length < this.#pieceBytes ? this.bytes(value) : this.#leave(value)
+    return value.length < this.#pieceBytes ? this.bytes(value) : this.#addSeam(value)
   }
 
-  #leave(slice: Records | Rest): this {
+  #addSeam(slice: Records | DeferredElements): this {
     if (typeof slice !== 'function') this.#sliceBytes += sizeOf(slice)
     this.#seams.push({ at: this.length, slice })
     return this
@@ -185,7 +185,7 @@ export class ProtocolWriter extends Writer {
     if (value === null) return this.nullableData(value)
     if (!Buffer.isBuffer(value)) {
       this.#writeLength(value.sizeInBytes)
-      return this.#leave(value)
+      return this.#addSeam(value)
     }
     this.#writeLength(value.length)
     return this.bytes(value)
@@ -216,7 +216,7 @@ export class ProtocolWriter extends Writer {
   ): this {
     for (let i = from; i < elements.length; i++) {
       if (this.length >= this.#pieceBytes) {
-        return this.#leave((next) => next.#elements(elements, i, writeElement, version))
+        return this.#addSeam((next) => next.#elements(elements, i, writeElement, version))
       }
       writeElement(this, elements[i] as T, version)
     }
@@ -330,7 +330,7 @@ export class ProtocolWriter extends Writer {
    * @param coming a stack of the parts that remain, with the next one last. It is updated with each
    * piece.
    */
-  *#pieces(coming: (Records | Rest)[]): Generator<Records[], void, void> {
+  *#pieces(coming: (Records | DeferredElements)[]): Generator<Records[], void, void> {
     for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
       if (typeof part === 'function') {
         const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
@@ -345,9 +345,9 @@ export class ProtocolWriter extends Writer {
     }
   }
 
-  #parts(): (Records | Rest)[] {
+  #parts(): (Records | DeferredElements)[] {
     const written = this.view()
-    const parts: (Records | Rest)[] = []
+    const parts: (Records | DeferredElements)[] = []
     let from = 0
     for (const { at, slice } of this.#seams) {
       if (at > from) parts.push(written.subarray(from, at))

@@ -57,9 +57,9 @@ export class BatchLookahead {
   #lastStart = 0
   #lastEnd = 0
   /** The position in the reader's buffer up to which batches have been submitted. */
-  #givenEnd = 0
+  #submittedEnd = 0
   /** The bytes that the reader has read since its last jump, which limit the read-ahead. */
-  #steadyBytes = 0
+  #sequentialBytes = 0
 
   constructor(slots: CodecSlots) {
     this.#slots = slots
@@ -72,17 +72,20 @@ export class BatchLookahead {
    */
   recordsOf(batch: RecordBatch, codec: CompressionType): Buffer | undefined {
     const { source, start, end } = batch
-    const isOther = source !== this.#source || codec !== this.#codec
-    if (isOther || start < this.#lastStart) this.#releaseBelow(Infinity)
+    const isOtherSource = source !== this.#source || codec !== this.#codec
+    if (isOtherSource || start < this.#lastStart) this.#releaseBelow(Infinity)
     else this.#releaseBelow(start)
-    const hasJumped = isOther || start > this.#lastEnd + MAX_GAP_BYTES
-    this.#steadyBytes = hasJumped ? 0 : this.#steadyBytes + end - start
+    const hasJumped = isOtherSource || start > this.#lastEnd + MAX_GAP_BYTES
+    this.#sequentialBytes = hasJumped ? 0 : this.#sequentialBytes + end - start
     this.#source = source
     this.#codec = codec
     this.#lastStart = start
     this.#lastEnd = end
-    if (this.#jobs.length === 0) this.#givenEnd = end
-    while (this.#givenEnd + JOB_BYTES <= end + this.#steadyBytes && this.#giveNext(source));
+    if (this.#jobs.length === 0) this.#submittedEnd = end
+    while (
+      this.#submittedEnd + JOB_BYTES <= end + this.#sequentialBytes &&
+      this.#submitNext(source)
+    );
     const [job] = this.#jobs
     return job === undefined || start < job.start ? undefined : this.#resultFor(batch, job)
   }
@@ -95,18 +98,18 @@ export class BatchLookahead {
     }
   }
 
-  #giveNext(source: Buffer): boolean {
+  #submitNext(source: Buffer): boolean {
     if (this.#jobs.length === MAX_JOBS) return false
-    const start = this.#givenEnd
+    const start = this.#submittedEnd
     let end = start
     for (let size = -1; size !== 0 && end - start < JOB_BYTES; end += size)
       size = sizeAt(source, end)
     if (end === start) return false
     const task = { codec: this.#codec, isBatches: true }
-    const slot = this.#slots.give(task, source.subarray(start, end))
+    const slot = this.#slots.submit(task, source.subarray(start, end))
     if (slot === undefined) return false
     this.#jobs.push({ slot, input: this.#slots.inputOf(slot), start, at: 0, resultAt: 0 })
-    this.#givenEnd = end
+    this.#submittedEnd = end
     return true
   }
 

@@ -70,8 +70,8 @@ export function batchAt(buffer: Buffer, file?: string, position?: number): Batch
 }
 
 /** Returns a copy of the batch that shares no memory with it. */
-export function copyOfBatch({ buffer, place, isProven }: Batch): Batch {
+export function copyOfBatch({ buffer, place, isCrcVerified }: Batch): Batch {
   const copy = batchAt(Buffer.from(buffer), place.file, place.position)
-  copy.isProven = isProven
+  copy.isCrcVerified = isCrcVerified
   return copy
 }

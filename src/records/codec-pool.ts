@@ -35,14 +35,14 @@ class CodecPool {
   #threads: PoolThreads | undefined
   #start: (() => PoolThreads | undefined) | undefined
   /** The bytes that must still pass through the codecs before the workers are started. */
-  #bytesLeft = 0
+  #bytesUntilStart = 0
 
   /**
    * Allows workers until {@link close}. `start` is called to start them once `bytes` bytes have
    * passed through the codecs, and returns undefined if there are to be none.
    */
   open(bytes: number, start: () => PoolThreads | undefined): void {
-    this.#bytesLeft = bytes
+    this.#bytesUntilStart = bytes
     this.#start = start
   }
 
@@ -57,17 +57,17 @@ class CodecPool {
    * and in {@link finish} at the latest. Results are delivered in the order of the jobs. The caller
    * may change `bytes` at once, and `onResult` must copy any bytes that it keeps.
    */
-  compress(task: CodecTask, bytes: Buffer, take: (compressed: Buffer) => void): void {
+  compress(task: CodecTask, bytes: Buffer, onResult: (compressed: Buffer) => void): void {
     const isSlow = bytes.length >= MIN_JOB_BYTES && isSlowCodec(task.codec)
-    if (isSlow) this.#count(bytes.length)
+    if (isSlow) this.#countTowardsStart(bytes.length)
     const threads = this.#threads
-    if (threads && (isSlow || threads.hasWaiting)) threads.compress(task, bytes, take)
-    else take(compressFor(task, bytes))
+    if (threads && (isSlow || threads.hasPendingJobs)) threads.compress(task, bytes, onResult)
+    else onResult(compressFor(task, bytes))
   }
 
   /** Whether a result of {@link compress} has yet to be delivered. */
-  get hasWaiting(): boolean {
-    return this.#threads?.hasWaiting === true
+  get hasPendingJobs(): boolean {
+    return this.#threads?.hasPendingJobs === true
   }
 
   /** Waits for all jobs of {@link compress}, and delivers their results. */
@@ -84,12 +84,12 @@ class CodecPool {
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes?: number): Buffer | undefined {
     // Decompressing gzip ahead gains nothing.
     if (batch.compressionType !== 'zstd' && !isSlowCodec(codec)) return undefined
-    this.#count(batch.sizeInBytes)
+    this.#countTowardsStart(batch.sizeInBytes)
     return this.#threads?.recordsOf(batch, codec, maxBytes)
   }
 
-  #count(bytes: number): void {
-    if (this.#start === undefined || (this.#bytesLeft -= bytes) > 0) return
+  #countTowardsStart(bytes: number): void {
+    if (this.#start === undefined || (this.#bytesUntilStart -= bytes) > 0) return
     this.#threads = this.#start()
     this.#start = undefined
   }

@@ -6,21 +6,21 @@
 import { type CodecTask, copyShared, runTask } from './codec-tasks.ts'
 import { compressionTypeForId, compressionTypeId } from './compression.ts'
 
-const SLOTS = 24
+const SLOT_COUNT = 24
 /**
  * The size of a slot's data area. It holds both the input and the result of a job, which may be a
  * batch of Kafka's default maximum size. Pages that are never touched cost no memory.
  */
-export const SLOT_BYTES = 2.5 * 1024 * 1024
+export const CODEC_SLOT_BYTES = 2.5 * 1024 * 1024
 /**
  * How long the calling thread waits for a worker before it does the job itself. It blocks while it
  * waits, so it would not get the event that the worker has died.
  */
-const PATIENCE_MS = 1000
+const WORKER_TIMEOUT_MS = 1000
 
 /** The indexes of a slot's control words. `JOB_NUMBER` orders the jobs by age. */
 const STATE = 0
-const NUMBER = 1
+const JOB_NUMBER = 1
 const CODEC = 2
 const LEVEL = 3
 const IS_BATCHES = 4
@@ -29,8 +29,8 @@ const RESULT_BYTES = 6
 const IS_GZIP_PART = 7
 const SLOT_WORDS = 16
 /** The index of the word that counts the submitted jobs. Idle workers wait for it to change. */
-const GIVEN = SLOTS * SLOT_WORDS
-const IS_CLOSED = GIVEN + 1
+const SUBMITTED_COUNT = SLOT_COUNT * SLOT_WORDS
+const IS_CLOSED = SUBMITTED_COUNT + 1
 const CONTROL_BYTES = 4096
 
 /**
@@ -52,9 +52,9 @@ export class CodecSlots {
   readonly shared: SharedArrayBuffer
   readonly #words: Int32Array
   /** The slots that have a job, and that the submitting thread has not released yet. */
-  readonly #held = new Set<number>()
+  readonly #slotsInUse = new Set<number>()
 
-  constructor(shared = new SharedArrayBuffer(CONTROL_BYTES + SLOTS * SLOT_BYTES)) {
+  constructor(shared = new SharedArrayBuffer(CONTROL_BYTES + SLOT_COUNT * CODEC_SLOT_BYTES)) {
     this.shared = shared
     this.#words = new Int32Array(shared, 0, CONTROL_BYTES / 4)
   }
@@ -63,14 +63,14 @@ export class CodecSlots {
    * Copies a job into a free slot, and returns that slot, which the caller must release. Returns
    * undefined if no slot is free, or the input is too large.
    */
-  give(task: CodecTask, input: Buffer): number | undefined {
-    if (input.length > SLOT_BYTES / 2) return undefined
+  submit(task: CodecTask, input: Buffer): number | undefined {
+    if (input.length > CODEC_SLOT_BYTES / 2) return undefined
     const words = this.#words
-    for (let slot = 0; slot < SLOTS; slot++) {
-      if (this.#held.has(slot) || !this.isDone(slot)) continue
-      this.#held.add(slot)
+    for (let slot = 0; slot < SLOT_COUNT; slot++) {
+      if (this.#slotsInUse.has(slot) || !this.isDone(slot)) continue
+      this.#slotsInUse.add(slot)
       const at = slot * SLOT_WORDS
-      words[at + NUMBER] = Atomics.load(words, GIVEN)
+      words[at + JOB_NUMBER] = Atomics.load(words, SUBMITTED_COUNT)
       words[at + CODEC] = compressionTypeId(task.codec)
       words[at + LEVEL] = task.level ?? NO_LEVEL
       words[at + IS_BATCHES] = task.isBatches === true ? 1 : 0
@@ -78,8 +78,8 @@ export class CodecSlots {
       words[at + INPUT_BYTES] = input.length
       copyShared(input, this.inputOf(slot), 0)
       Atomics.store(words, at + STATE, WAITING)
-      Atomics.add(words, GIVEN, 1)
-      Atomics.notify(words, GIVEN, 1)
+      Atomics.add(words, SUBMITTED_COUNT, 1)
+      Atomics.notify(words, SUBMITTED_COUNT, 1)
       return slot
     }
     return undefined
@@ -101,7 +101,12 @@ export class CodecSlots {
   resultOf(slot: number): Buffer {
     while (!this.isDone(slot)) {
       if (this.#run(slot) || this.#runOldest()) continue
-      const waited = Atomics.wait(this.#words, slot * SLOT_WORDS + STATE, RUNNING, PATIENCE_MS)
+      const waited = Atomics.wait(
+        this.#words,
+        slot * SLOT_WORDS + STATE,
+        RUNNING,
+        WORKER_TIMEOUT_MS,
+      )
       if (waited === 'timed-out') return Buffer.alloc(0)
     }
     return this.#part(slot, this.#word(slot, INPUT_BYTES), this.#word(slot, RESULT_BYTES))
@@ -113,23 +118,23 @@ export class CodecSlots {
    */
   release(slot: number): void {
     Atomics.compareExchange(this.#words, slot * SLOT_WORDS + STATE, WAITING, IDLE)
-    this.#held.delete(slot)
+    this.#slotsInUse.delete(slot)
   }
 
   /** Runs jobs until {@link close} is called. This is the main loop of a worker. */
   work(afterJob: () => void): void {
     for (;;) {
-      const given = Atomics.load(this.#words, GIVEN)
+      const submittedCount = Atomics.load(this.#words, SUBMITTED_COUNT)
       if (Atomics.load(this.#words, IS_CLOSED) === 1) return
       if (this.#runOldest()) afterJob()
-      else Atomics.wait(this.#words, GIVEN, given)
+      else Atomics.wait(this.#words, SUBMITTED_COUNT, submittedCount)
     }
   }
 
   close(): void {
     Atomics.store(this.#words, IS_CLOSED, 1)
-    Atomics.add(this.#words, GIVEN, 1)
-    Atomics.notify(this.#words, GIVEN)
+    Atomics.add(this.#words, SUBMITTED_COUNT, 1)
+    Atomics.notify(this.#words, SUBMITTED_COUNT)
   }
 
   /**
@@ -138,9 +143,9 @@ export class CodecSlots {
    */
   #runOldest(): boolean {
     let oldest = -1
-    for (let slot = 0; slot < SLOTS; slot++) {
+    for (let slot = 0; slot < SLOT_COUNT; slot++) {
       if (this.#word(slot, STATE) !== WAITING) continue
-      if (oldest < 0 || this.#word(slot, NUMBER) < this.#word(oldest, NUMBER)) oldest = slot
+      if (oldest < 0 || this.#word(slot, JOB_NUMBER) < this.#word(oldest, JOB_NUMBER)) oldest = slot
     }
     if (oldest >= 0) this.#run(oldest)
     return oldest >= 0
@@ -162,7 +167,7 @@ export class CodecSlots {
       isGzipPart: this.#word(slot, IS_GZIP_PART) === 1,
     }
     const input = this.inputOf(slot)
-    const output = this.#part(slot, input.length, SLOT_BYTES - input.length)
+    const output = this.#part(slot, input.length, CODEC_SLOT_BYTES - input.length)
     words[at + RESULT_BYTES] = runTask(task, input, output)
     Atomics.store(words, at + STATE, IDLE)
     Atomics.notify(words, at + STATE)
@@ -174,6 +179,6 @@ export class CodecSlots {
   }
 
   #part(slot: number, start: number, length: number): Buffer {
-    return Buffer.from(this.shared, CONTROL_BYTES + slot * SLOT_BYTES + start, length)
+    return Buffer.from(this.shared, CONTROL_BYTES + slot * CODEC_SLOT_BYTES + start, length)
   }
 }

@@ -44,7 +44,7 @@ export const RESULT_SIZE_BYTES = 4
  * `readSmallZstd` is tried only on frames below this size. A larger frame usually has too much
  * content for it, and would be decompressed twice.
  */
-const SMALL_BYTES = 8 * 1024
+const SMALL_ZSTD_FRAME_BYTES = 8 * 1024
 
 /**
  * Runs a task, writes the result into `output`, and returns its size. The result ends before the
@@ -72,7 +72,7 @@ function payloadOf(batch: Buffer, { codec }: CodecTask, maxBytes: number): Buffe
   const type = compressionTypeForId(batch.readUInt8(LOW_ATTRIBUTES_POSITION) & COMPRESSION_MASK)
   const stored = batch.subarray(RECORD_BATCH_OVERHEAD)
   // The content of a small frame is valid only until zstd is used again.
-  const isSmall = type === 'zstd' && codec !== 'zstd' && stored.length < SMALL_BYTES
+  const isSmall = type === 'zstd' && codec !== 'zstd' && stored.length < SMALL_ZSTD_FRAME_BYTES
   const small = isSmall ? readSmallZstd(stored) : undefined
   if (small === undefined) return decompress(type, stored, { maxBytes })
   return Buffer.from(small.buffer, small.byteOffset, small.length)

@@ -5,7 +5,7 @@
 import { OptionalWorkers } from '../base/platform/optional-workers.ts'
 import { allowedThreads, THREAD_JOBS } from '../base/platform/thread-budget.ts'
 import { BatchLookahead } from './batch-lookahead.ts'
-import { CodecSlots, SLOT_BYTES } from './codec-slots.ts'
+import { CodecSlots, CODEC_SLOT_BYTES } from './codec-slots.ts'
 import { type CodecTask, compressFor } from './codec-tasks.ts'
 import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
@@ -18,10 +18,10 @@ import { codecPool, type PoolThreads } from './codec-pool.ts'
 const THREADS_FROM_BYTES = 2 * 1024 * 1024
 
 /** A submitted job whose result has yet to be passed to its callback. */
-interface Compression {
+interface PendingJob {
   readonly slot: number
   readonly task: CodecTask
-  readonly take: (compressed: Buffer) => void
+  readonly onResult: (compressed: Buffer) => void
 }
 
 /**
@@ -60,7 +60,7 @@ export class CodecThreads implements PoolThreads {
   readonly #slots: CodecSlots
   readonly #workers: OptionalWorkers | undefined
   readonly #lookahead: BatchLookahead
-  readonly #waiting: Compression[] = []
+  readonly #pendingJobs: PendingJob[] = []
 
   constructor(slots: CodecSlots, workers?: OptionalWorkers) {
     this.#slots = slots
@@ -68,16 +68,17 @@ export class CodecThreads implements PoolThreads {
     this.#lookahead = new BatchLookahead(slots)
   }
 
-  get hasWaiting(): boolean {
-    return this.#waiting.length > 0
+  get hasPendingJobs(): boolean {
+    return this.#pendingJobs.length > 0
   }
 
-  compress(task: CodecTask, bytes: Buffer, take: Compression['take']): void {
-    while (this.#waiting[0] && this.#slots.isDone(this.#waiting[0].slot)) this.#finishOldest()
-    let slot = this.#slots.give(task, bytes)
-    while (slot === undefined && this.#finishOldest()) slot = this.#slots.give(task, bytes)
-    if (slot === undefined) take(compressFor(task, bytes))
-    else this.#waiting.push({ slot, task, take })
+  compress(task: CodecTask, bytes: Buffer, onResult: PendingJob['onResult']): void {
+    while (this.#pendingJobs[0] && this.#slots.isDone(this.#pendingJobs[0].slot))
+      this.#finishOldest()
+    let slot = this.#slots.submit(task, bytes)
+    while (slot === undefined && this.#finishOldest()) slot = this.#slots.submit(task, bytes)
+    if (slot === undefined) onResult(compressFor(task, bytes))
+    else this.#pendingJobs.push({ slot, task, onResult })
   }
 
   finish(): void {
@@ -87,7 +88,7 @@ export class CodecThreads implements PoolThreads {
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes = Infinity): Buffer | undefined {
     // A job decompresses up to the size of its slot, so it could accept a batch that a lower limit
     // must refuse.
-    return maxBytes < SLOT_BYTES ? undefined : this.#lookahead.recordsOf(batch, codec)
+    return maxBytes < CODEC_SLOT_BYTES ? undefined : this.#lookahead.recordsOf(batch, codec)
   }
 
   close(): void {
@@ -101,12 +102,12 @@ export class CodecThreads implements PoolThreads {
    * is delivered in its place.
    */
   #finishOldest(): boolean {
-    const [oldest] = this.#waiting
+    const [oldest] = this.#pendingJobs
     if (oldest === undefined) return false
-    const { slot, task, take } = oldest
+    const { slot, task, onResult } = oldest
     const result = this.#slots.resultOf(slot)
-    take(result.length > 0 ? result : compressFor(task, this.#slots.inputOf(slot)))
-    this.#waiting.shift()
+    onResult(result.length > 0 ? result : compressFor(task, this.#slots.inputOf(slot)))
+    this.#pendingJobs.shift()
     this.#slots.release(slot)
     return true
   }

@@ -32,8 +32,8 @@ export const DEFAULT_MAX_DECOMPRESSED_BYTES = 128 * 1024 * 1024
  * limited too, because each costs time: to one for each `LIMIT_BYTES_PER_PIECE` of the limit, but
  * at least `MIN_ALLOWED_PIECES`. Real writers put 32 KiB or more in a piece.
  */
-const PIECE_BYTES = 2048
-const FEW_PIECES = 100
+const LIMIT_BYTES_PER_PIECE = 2048
+const MIN_ALLOWED_PIECES = 100
 
 const NEWEST_MAGIC = 2
 
@@ -134,7 +134,7 @@ export function compressInPieces(
   checkMagic(type, magic, {})
   const codec = CODECS[type]
   const level = options.level ?? codec.levels?.default ?? 0
-  checkLevel(type, level)
+  checkCompressionLevel(type, level)
   return codec.write(bytes, { level, magic })
 }
 
@@ -170,7 +170,9 @@ export function decompress(
   checkMagic(type, magic, place)
   const { maxBytes = DEFAULT_MAX_DECOMPRESSED_BYTES } = options
   const isLowered = maxBytes < DEFAULT_MAX_DECOMPRESSED_BYTES
-  const maxPieces = isLowered ? Math.max(FEW_PIECES, maxBytes / PIECE_BYTES) : Infinity
+  const maxPieces = isLowered
+    ? Math.max(MIN_ALLOWED_PIECES, maxBytes / LIMIT_BYTES_PER_PIECE)
+    : Infinity
   const output = new DecompressedOutput(maxBytes, place, maxPieces)
   try {
     CODECS[type].read(bytes, magic, output)
@@ -199,7 +201,7 @@ export function usesLevel(type: CompressionType): boolean {
 }
 
 /** Throws {@link InvalidArgumentError} if the codec has levels, and this is not one of them. */
-export function checkLevel(type: CompressionType, level: number): void {
+export function checkCompressionLevel(type: CompressionType, level: number): void {
   const levels = type === 'none' ? undefined : CODECS[type].levels
   if (levels === undefined) return
   const allowed =

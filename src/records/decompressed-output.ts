@@ -31,7 +31,7 @@ export class DecompressedOutput {
    * The buffer that {@link expect} has allocated, into which all pieces so far were copied. It is
    * undefined if no size was expected, or the pieces have outgrown it.
    */
-  #whole: Buffer | undefined
+  #preallocated: Buffer | undefined
   #length = 0
   #keptCount = 0
   #piecesLeft: number
@@ -63,7 +63,7 @@ export class DecompressedOutput {
    * proportion to the size of the input
    */
   expect(bytes: number): void {
-    this.#whole = unpooledBuffer(Math.min(bytes, this.room))
+    this.#preallocated = unpooledBuffer(Math.min(bytes, this.room))
   }
 
   add(piece: Uint8Array): void {
@@ -72,20 +72,20 @@ export class DecompressedOutput {
     const at = this.#length
     this.#length += piece.length
     if (piece.length === 0) return
-    if (this.#whole !== undefined) {
-      if (this.#length <= this.#whole.length) {
-        this.#whole.set(piece, at)
+    if (this.#preallocated !== undefined) {
+      if (this.#length <= this.#preallocated.length) {
+        this.#preallocated.set(piece, at)
         return
       }
       // The stream is longer than expected, so continue with separate pieces.
-      this.#pieces.push(this.#whole.subarray(0, at))
-      this.#whole = undefined
+      this.#pieces.push(this.#preallocated.subarray(0, at))
+      this.#preallocated = undefined
     }
     // node:zlib returns a view of a whole chunk. Unless such views were copied, a stream of tiny
     // pieces would retain far more memory than the limit.
     const memoryBytes = piece.buffer.byteLength
-    const isOnlySmall = at === 0 && memoryBytes <= Buffer.poolSize
-    const mostlyUnused = memoryBytes > 2 * piece.length && !isOnlySmall
+    const isSmallFirstPiece = at === 0 && memoryBytes <= Buffer.poolSize
+    const mostlyUnused = memoryBytes > 2 * piece.length && !isSmallFirstPiece
     this.#pieces.push(mostlyUnused ? Buffer.from(piece) : piece)
     if (++this.#keptCount % JOINED_PIECES === 0) this.#joinSmall()
   }
@@ -99,7 +99,7 @@ export class DecompressedOutput {
 
   /** Returns all decompressed bytes in one buffer. */
   join(): Buffer {
-    if (this.#whole !== undefined) return this.#whole.subarray(0, this.#length)
+    if (this.#preallocated !== undefined) return this.#preallocated.subarray(0, this.#length)
     const [first] = this.#pieces
     if (first !== undefined && this.#pieces.length === 1) {
       return Buffer.isBuffer(first) ? first : asBuffer(first)

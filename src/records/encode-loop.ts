@@ -10,9 +10,9 @@ import { findLoops, type Loops } from '../base/platform/loops.ts'
 import {
   type InputRows,
   type InputTable,
-  type Field,
+  type InputField,
   KEY,
-  ROW_NUMBERS,
+  RANGE_ENTRIES_PER_ROW,
   VALUE,
 } from './input-table.ts'
 
@@ -20,7 +20,7 @@ import {
  * The functions that the WebAssembly module exports. `recordsTable` returns the address of its
  * table of int32 numbers, which the input and output areas follow.
  */
-interface Calls {
+interface WasmExports {
   readonly recordsTable: () => number
   readonly recordsEncode: (
     index: number,
@@ -44,13 +44,13 @@ const VALUE_SHIFT = 1
 const HEADERS_SIZE = 2
 const OUTPUT_SIZE = 3
 const ROWS = 4
-const ORDER = ROWS + ROW_NUMBERS * MAX_ROWS
+const ORDER = ROWS + RANGE_ENTRIES_PER_ROW * MAX_ROWS
 const NUMBER_COUNT = ORDER + MAX_ROWS
 
 /** The most bytes that the attributes and the six varints of a record can take. */
 const RECORD_OVERHEAD_BYTES = 31
 /** The smallest number of rows that is worth copying into the module's memory. */
-const LEAST_ROWS = 16
+const MIN_ROWS = 16
 
 /** The rows of a table that go to one partition. */
 export interface RowsToEncode {
@@ -77,7 +77,7 @@ let loop: EncodeLoop | undefined
  * large or not uniform (`InputTable.isUniform`).
  */
 export function findEncodeLoop(rows: InputRows): EncodeLoop | undefined {
-  if (rows.end - rows.start < LEAST_ROWS || rows.end > MAX_ROWS || !rows.table.isUniform)
+  if (rows.end - rows.start < MIN_ROWS || rows.end > MAX_ROWS || !rows.table.isUniform)
     return undefined
   const loops = findLoops()
   loop ??= loops && new EncodeLoop(loops)
@@ -86,7 +86,7 @@ export function findEncodeLoop(rows: InputRows): EncodeLoop | undefined {
 
 /** Encodes many rows with one call of WebAssembly, in which a short copy costs a fraction of one in JavaScript. */
 export class EncodeLoop {
-  readonly #calls: Calls
+  readonly #calls: WasmExports
   readonly #numbers: Int32Array
   readonly #input: Buffer
   readonly #output: Views
@@ -95,7 +95,7 @@ export class EncodeLoop {
   hasNullKeys = false
 
   constructor({ calls, memory }: Loops) {
-    this.#calls = calls as Calls
+    this.#calls = calls as WasmExports
     this.#numbers = new Int32Array(memory, this.#calls.recordsTable(), NUMBER_COUNT)
     this.#input = Buffer.from(
       memory,
@@ -116,8 +116,9 @@ export class EncodeLoop {
     const { headers, source, length } = table.commonHeaders
     const keys = extentOf(rows, KEY)
     const values = extentOf(rows, VALUE)
-    const most = (end - start) * (RECORD_OVERHEAD_BYTES + length) + keys.size + values.size
-    if (most > OUTPUT_BYTES) return false
+    const maxOutputBytes =
+      (end - start) * (RECORD_OVERHEAD_BYTES + length) + keys.size + values.size
+    if (maxOutputBytes > OUTPUT_BYTES) return false
     this.hasNullKeys = keys.hasNulls
     const numbers = this.#numbers
     let at = encodeVarint(this.#input, 0, headers.length)
@@ -142,8 +143,8 @@ export class EncodeLoop {
       numbers[VALUE_SHIFT] = copy(values)
     }
     numbers.set(
-      table.ranges.subarray(ROW_NUMBERS * start, ROW_NUMBERS * end),
-      ROWS + ROW_NUMBERS * start,
+      table.ranges.subarray(RANGE_ENTRIES_PER_ROW * start, RANGE_ENTRIES_PER_ROW * end),
+      ROWS + RANGE_ENTRIES_PER_ROW * start,
     )
     return at <= INPUT_BYTES
   }
@@ -190,7 +191,7 @@ interface Extent {
   readonly hasNulls: boolean
 }
 
-function extentOf({ table, start, end }: InputRows, field: Field): Extent {
+function extentOf({ table, start, end }: InputRows, field: InputField): Extent {
   const { ranges } = table
   const { bytes } = table.sourceOf(start, field)
   let from = bytes.length
@@ -198,9 +199,9 @@ function extentOf({ table, start, end }: InputRows, field: Field): Extent {
   let size = 0
   let hasNulls = false
   for (
-    let at = ROW_NUMBERS * start + 2 * field, last = ROW_NUMBERS * end;
+    let at = RANGE_ENTRIES_PER_ROW * start + 2 * field, last = RANGE_ENTRIES_PER_ROW * end;
     at < last;
-    at += ROW_NUMBERS
+    at += RANGE_ENTRIES_PER_ROW
   ) {
     const position = ranges[at] ?? 0
     const length = ranges[at + 1] ?? 0

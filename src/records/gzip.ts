@@ -42,7 +42,7 @@ const CHUNK_BYTES = 64 * 1024
  * `MEMBER_BYTES` is also the smallest chunk size.
  */
 const MEMBER_BYTES = 2048
-const FEW_MEMBERS = 100
+const MIN_ALLOWED_MEMBERS = 100
 
 export const GZIP_LEVELS = { min: 1, max: 9, default: -1 } as const
 
@@ -87,9 +87,9 @@ function trailerOf({ crc, size }: GzipSum): Buffer {
 export function readGzip(bytes: Buffer, output: DecompressedOutput): void {
   let at = endOfHeader(bytes, 0)
   if (at === undefined) throw output.broken('gzip', 'the stream does not start with a gzip header')
-  const mostMembers = Math.max(FEW_MEMBERS, output.room / MEMBER_BYTES)
+  const maxMembers = Math.max(MIN_ALLOWED_MEMBERS, output.room / MEMBER_BYTES)
   for (let member = 0; at !== undefined; member++) {
-    if (member >= mostMembers) throw output.tooLarge()
+    if (member >= maxMembers) throw output.tooLarge()
     const chunkBytes = member === 0 ? firstChunkBytes(bytes, output) : MEMBER_BYTES
     at = endOfHeader(bytes, readMember(bytes, at, output, chunkBytes))
   }

@@ -24,7 +24,7 @@ export interface InputPlace extends InputName {
  * Formats a place, such as `orders.txt, line 7`. The text is empty if neither file nor unit is
  * known.
  */
-export function placeText({ file, unit, line }: InputPlace): string {
+export function inputPlaceText({ file, unit, line }: InputPlace): string {
   return [file, unit && `${unit} ${line}`].filter((part) => part !== undefined).join(', ')
 }
 
@@ -32,7 +32,7 @@ export function placeText({ file, unit, line }: InputPlace): string {
  * The hints, by error code, for a single record that is too large. The usual advice to use smaller
  * batches would not help there.
  */
-const HINTS_FOR_ONE: Partial<Record<KafkatsError['code'], string>> = {
+const SINGLE_RECORD_HINTS: Partial<Record<KafkatsError['code'], string>> = {
   KAFKATS_RECORD_TOO_LARGE:
     'raise max.message.bytes (--config max.message.bytes=…); it counts the bytes after --compression',
   KAFKATS_RECORD_LIST_TOO_LARGE: 'raise segment.bytes (--config segment.bytes=…)',
@@ -41,7 +41,7 @@ const HINTS_FOR_ONE: Partial<Record<KafkatsError['code'], string>> = {
 }
 
 /** Whether a log or a broker has refused a batch for its size. */
-export function isTooLarge(error: unknown): error is KafkatsError {
+export function isBatchTooLargeError(error: unknown): error is KafkatsError {
   return (
     error instanceof KafkatsError &&
     (error.kafkaError === 'MESSAGE_TOO_LARGE' ||
@@ -56,7 +56,7 @@ export function isTooLarge(error: unknown): error is KafkatsError {
  * Returns the same error object, and leaves any other error unchanged.
  * @param placeOf returns the place of the batch's record with the given index
  */
-export function namingInput(
+export function withInputPlace(
   error: unknown,
   placeOf: (index: number) => InputPlace,
   recordCount: number,
@@ -64,17 +64,17 @@ export function namingInput(
   if (!(error instanceof KafkatsError)) return error
   const refused = error.rejection?.named ?? error.rejection?.records[0]
   const at = placeOf(refused?.batchIndex ?? 0)
-  const place = placeText(at)
+  const place = inputPlaceText(at)
   const fields = { file: at.file, position: undefined, offset: undefined }
   if (refused !== undefined && place !== '')
     return Object.assign(error, fields, { message: `${place}: ${refused.message}` })
-  if (!isTooLarge(error)) return error
+  if (!isBatchTooLargeError(error)) return error
   const isOne = recordCount === 1
   const fact = isOne
     ? 'the record is too large'
     : `the next ${recordCount} records are too large for one batch`
   return Object.assign(error, fields, {
     message: place === '' ? error.message : `${place}: ${fact}: ${error.message}`,
-    hint: (isOne ? HINTS_FOR_ONE[error.code] : undefined) ?? error.hint,
+    hint: (isOne ? SINGLE_RECORD_HINTS[error.code] : undefined) ?? error.hint,
   })
 }

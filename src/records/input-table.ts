@@ -18,19 +18,19 @@ export const KEY = 0
 export const VALUE = 1
 /** The field with a row's own headers, which are encoded as in a v2 record, without their count. */
 const HEADERS = 2
-export type Field = typeof KEY | typeof VALUE | typeof HEADERS
+export type InputField = typeof KEY | typeof VALUE | typeof HEADERS
 const FIELD_COUNT = 3
 /**
  * The number of entries that each row has in `InputTable.ranges`: a start and a length for each
  * field.
  */
-export const ROW_NUMBERS = 2 * FIELD_COUNT
+export const RANGE_ENTRIES_PER_ROW = 2 * FIELD_COUNT
 
 const MAX_ROWS = 2048
 /**
  * A table is full once its fields have this many bytes, so that they stay in the processor's cache.
  */
-const WINDOW_BYTES = 256 * 1024
+const MAX_TABLE_BYTES = 256 * 1024
 const NO_BYTES = padded(Buffer.alloc(0))
 
 /** A record that is to be appended, as an object. */
@@ -70,7 +70,7 @@ export class InputTable {
   /** The timestamp of the rows that have none of their own. */
   defaultTimestamp = NO_TIMESTAMP
   /** The start and the length of each field, row after row. */
-  readonly ranges = new Int32Array(ROW_NUMBERS * MAX_ROWS)
+  readonly ranges = new Int32Array(RANGE_ENTRIES_PER_ROW * MAX_ROWS)
   /** The input from which all rows come. */
   input: InputName = {}
   /** The line (or other unit) of {@link input} at which each row begins, for messages. */
@@ -89,7 +89,7 @@ export class InputTable {
   readonly #headerCounts = new Int32Array(MAX_ROWS)
   readonly #timestamps = new Array<bigint | undefined>(MAX_ROWS).fill(undefined)
   readonly #partitions = new Array<string | undefined>(MAX_ROWS).fill(undefined)
-  #common: EncodedHeaders = { headers: [], source: NO_BYTES, length: 0 }
+  #commonHeaders: EncodedHeaders = { headers: [], source: NO_BYTES, length: 0 }
   /** The buffer for fields that the table has to copy, of which `#copiedBytes` are used. */
   #copies = NO_BYTES
   #copiedBytes = 0
@@ -98,7 +98,7 @@ export class InputTable {
   #isUniform = true
 
   get isFull(): boolean {
-    return this.count >= this.#maxRows || this.#sizeInBytes >= WINDOW_BYTES
+    return this.count >= this.#maxRows || this.#sizeInBytes >= MAX_TABLE_BYTES
   }
 
   get freeRows(): number {
@@ -114,12 +114,12 @@ export class InputTable {
   }
 
   get commonHeaders(): EncodedHeaders {
-    return this.#common
+    return this.#commonHeaders
   }
 
   clear(maxRows = MAX_ROWS): void {
     const used = this.count + 1
-    this.ranges.fill(0, 0, ROW_NUMBERS * used)
+    this.ranges.fill(0, 0, RANGE_ENTRIES_PER_ROW * used)
     this.#usualSources.fill(NO_BYTES)
     if (!this.#isUniform) {
       this.#otherSources.fill(undefined, 0, FIELD_COUNT * used)
@@ -136,7 +136,7 @@ export class InputTable {
    * Sets a field to a range of `source`, without copying it. A `length` of -1 sets the field to
    * null.
    */
-  setRange(row: number, field: Field, source: Views, start: number, length: number): void {
+  setRange(row: number, field: InputField, source: Views, start: number, length: number): void {
     const cell = FIELD_COUNT * row + field
     this.ranges[2 * cell] = length > 0 ? start : 0
     this.ranges[2 * cell + 1] = length
@@ -155,10 +155,10 @@ export class InputTable {
    * unless they are so large that they fill the table, in which case no further row is read into
    * it.
    */
-  setBytes(row: number, field: Field, bytes: Uint8Array | null): void {
+  setBytes(row: number, field: InputField, bytes: Uint8Array | null): void {
     if (bytes === null) return this.setRange(row, field, NO_BYTES, 0, -1)
     const { length } = bytes
-    if (length >= WINDOW_BYTES)
+    if (length >= MAX_TABLE_BYTES)
       return this.setRange(row, field, new Views(asBuffer(bytes)), 0, length)
     const at = this.#reserve(length)
     this.#copies.bytes.set(bytes, at)
@@ -195,10 +195,10 @@ export class InputTable {
 
   /** Sets the headers that every row gets after its own. */
   setCommonHeaders(headers: Headers): void {
-    if (headers === this.#common.headers) return
+    if (headers === this.#commonHeaders.headers) return
     const bytes = zeroedBuffer(sizeOfHeaders(headers))
     encodeHeaders(bytes, 0, headers)
-    this.#common = { headers, source: padded(bytes), length: bytes.length }
+    this.#commonHeaders = { headers, source: padded(bytes), length: bytes.length }
   }
 
   /**
@@ -207,7 +207,7 @@ export class InputTable {
    */
   #reserve(length: number): number {
     if (this.#copies === NO_BYTES || this.#copiedBytes + length > this.#copies.length) {
-      this.#copies = new Views(unpooledBuffer(Math.max(length, 2 * WINDOW_BYTES)))
+      this.#copies = new Views(unpooledBuffer(Math.max(length, 2 * MAX_TABLE_BYTES)))
       this.#copiedBytes = 0
     }
     return (this.#copiedBytes += length) - length
@@ -243,29 +243,29 @@ export class InputTable {
   addRanges(source: Views, ranges: Int32Array, sizeInBytes: number, hasKeys: boolean): void {
     if (hasKeys) this.#usualSources[KEY] = source
     this.#usualSources[VALUE] = source
-    this.ranges.set(ranges, ROW_NUMBERS * this.count)
-    this.count += ranges.length / ROW_NUMBERS
+    this.ranges.set(ranges, RANGE_ENTRIES_PER_ROW * this.count)
+    this.count += ranges.length / RANGE_ENTRIES_PER_ROW
     this.#sizeInBytes += sizeInBytes
   }
 
-  sourceOf(row: number, field: Field): Views {
+  sourceOf(row: number, field: InputField): Views {
     return this.#otherSources[FIELD_COUNT * row + field] ?? this.#usualSources[field] ?? NO_BYTES
   }
 
-  startOf(row: number, field: Field): number {
-    return this.ranges[ROW_NUMBERS * row + 2 * field] ?? 0
+  startOf(row: number, field: InputField): number {
+    return this.ranges[RANGE_ENTRIES_PER_ROW * row + 2 * field] ?? 0
   }
 
   /** Returns the length of a field in bytes, or -1 if the field is null. */
-  lengthOf(row: number, field: Field): number {
-    return this.ranges[ROW_NUMBERS * row + 2 * field + 1] ?? 0
+  lengthOf(row: number, field: InputField): number {
+    return this.ranges[RANGE_ENTRIES_PER_ROW * row + 2 * field + 1] ?? 0
   }
 
   hasKey(row: number): boolean {
     return this.lengthOf(row, KEY) >= 0
   }
 
-  bytesOf(row: number, field: Field): Uint8Array | null {
+  bytesOf(row: number, field: InputField): Uint8Array | null {
     const start = this.startOf(row, field)
     const length = this.lengthOf(row, field)
     return length < 0 ? null : this.sourceOf(row, field).of(start, start + length)
@@ -321,14 +321,14 @@ export class InputTable {
   }
 
   headerCountOf(row: number): number {
-    return (this.#headerCounts[row] ?? 0) + this.#common.headers.length
+    return (this.#headerCounts[row] ?? 0) + this.#commonHeaders.headers.length
   }
 
   /** Returns the number of bytes that {@link encodeFields} writes for a row. */
   fieldsSize(row: number): number {
     const key = this.lengthOf(row, KEY)
     const value = this.lengthOf(row, VALUE)
-    const headers = this.lengthOf(row, HEADERS) + this.#common.length
+    const headers = this.lengthOf(row, HEADERS) + this.#commonHeaders.length
     return (
       (key < 0 ? 1 : sizeOfVarint(key) + key) +
       (value < 0 ? 1 : sizeOfVarint(value) + value) +
@@ -347,11 +347,11 @@ export class InputTable {
     const headerCount = this.headerCountOf(row)
     at = encodeVarint(bytes, at, headerCount)
     if (headerCount === 0) return at
-    const { source, length } = this.#common
+    const { source, length } = this.#commonHeaders
     return copyRange(source, 0, length, target, this.#copy(row, HEADERS, target, at))
   }
 
-  #copy(row: number, field: Field, target: Views, at: number): number {
+  #copy(row: number, field: InputField, target: Views, at: number): number {
     const length = this.lengthOf(row, field)
     return length <= 0
       ? at

@@ -16,7 +16,7 @@ export const MIN_MATCH_BYTES = 4
 const STEP_BYTES = 8
 
 /** A range of `words` from `start` up to `end`, which is excluded, to be read or written. */
-export interface Span {
+export interface Lz4Span {
   readonly words: DataView
   readonly start: number
   readonly end: number
@@ -30,10 +30,10 @@ export interface Span {
  * Bytes are copied in steps of `STEP_BYTES`, so a block whose content comes within a step of the
  * end of `target` also gives -1. At least one readable byte must follow the block.
  */
-export function readSmallBlock(block: Span, room: Span): number {
+export function readSmallBlock(block: Lz4Span, target: Lz4Span): number {
   const { words: from, end } = block
-  const { words: to, start: first } = room
-  const limit = room.end - STEP_BYTES
+  const { words: to, start: first } = target
+  const limit = target.end - STEP_BYTES
   for (let at = block.start, out = first; at < end;) {
     const token = from.getUint8(at++)
     let length = token >> 4

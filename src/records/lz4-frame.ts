@@ -1,6 +1,6 @@
 import type { DecompressedOutput } from './decompressed-output.ts'
 import { loadCodecLibrary } from './codec-library.ts'
-import { MIN_MATCH_BYTES, readSmallBlock, type Span } from './lz4-block.ts'
+import { MIN_MATCH_BYTES, readSmallBlock, type Lz4Span } from './lz4-block.ts'
 
 /**
  * The LZ4 frame, little-endian, in the shape that Kafka writes:
@@ -114,7 +114,7 @@ function uint32(value: number): Buffer {
 export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput): void {
   const frame = readFrameHeader(bytes, magic, output)
   let at = frame.end
-  const need = (length: number): void => {
+  const requireBytes = (length: number): void => {
     if (length > bytes.length - at) {
       throw output.broken(
         'lz4',
@@ -123,7 +123,7 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
     }
   }
   for (;;) {
-    need(4)
+    requireBytes(4)
     const word = bytes.readUInt32LE(at)
     at += 4
     const stored = word >= STORED_BIT
@@ -135,13 +135,13 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
         `the block at byte ${at} has ${length} bytes, more than ${frame.maxBlockBytes}`,
       )
     }
-    need(length)
+    requireBytes(length)
     const data = bytes.subarray(at, at + length)
     if (stored) output.add(data)
     else output.add(readBlock(data, frame.maxBlockBytes, at, output))
     at += length
     if (frame.blockChecksums) {
-      need(4)
+      requireBytes(4)
       const storedSum = bytes.readUInt32LE(at)
       const computedSum = xxh32(data)
       if (storedSum !== computedSum) {
@@ -154,7 +154,7 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
       at += 4
     }
   }
-  if (frame.contentChecksum) need(4)
+  if (frame.contentChecksum) requireBytes(4)
 }
 
 /**
@@ -162,7 +162,7 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
  * write for magic 2. Returns the position after the content, or -1 if the frame needs
  * {@link readLz4}.
  */
-export function readSmallLz4({ words, start, end }: Span, room: Span): number {
+export function readSmallLz4({ words, start, end }: Lz4Span, target: Lz4Span): number {
   const block = { words, start: start + 11, end: end - 4 }
   const isUsual =
     block.start < block.end &&
@@ -172,8 +172,8 @@ export function readSmallLz4({ words, start, end }: Span, room: Span): number {
     words.getUint8(start + 6) === WRITE_HC &&
     words.getUint32(start + 7, true) === block.end - block.start &&
     words.getUint32(block.end) === 0
-  const contentEnd = isUsual ? readSmallBlock(block, room) : -1
-  return contentEnd - room.start > WRITE_BLOCK_BYTES ? -1 : contentEnd
+  const contentEnd = isUsual ? readSmallBlock(block, target) : -1
+  return contentEnd - target.start > WRITE_BLOCK_BYTES ? -1 : contentEnd
 }
 
 interface FrameHeader {
@@ -239,9 +239,9 @@ export function readLz4Block(data: Buffer, maxBytes: number): Buffer {
   const sized = Buffer.allocUnsafe(4 + data.length)
   // The library allocates the size that it is given, so many tiny blocks must not each ask for the
   // maximum block size.
-  const most =
+  const maxContentBytes =
     data.length <= MEASURED_BLOCK_BYTES ? contentBytes(data) : data.length * MAX_EXPANSION
-  sized.writeUInt32LE(Math.min(maxBytes, most), 0)
+  sized.writeUInt32LE(Math.min(maxBytes, maxContentBytes), 0)
   data.copy(sized, 4)
   return lz4().uncompressSync(sized)
 }

@@ -22,7 +22,7 @@ export interface NewRecord {
  * @throws InvalidArgumentError for a field of the wrong type
  */
 export function checkedRecord(record: NewRecord): RecordInput {
-  if (isComplete(record)) return record
+  if (isRecordInput(record)) return record
   const given: unknown = record
   if (typeof given !== 'object' || given === null || Array.isArray(given) || isBytes(given)) {
     throw wrongType('a record', 'an object such as { key, value }', given)
@@ -54,14 +54,14 @@ const BYTES = 'a Buffer or a Uint8Array'
  * Whether a record already has the form that the encoder takes. This runs for every record, so it
  * allocates nothing.
  */
-function isComplete(record: NewRecord | null | undefined): record is RecordInput {
+function isRecordInput(record: NewRecord | null | undefined): record is RecordInput {
   if (record === null || record === undefined) return false
   const { key, value, headers } = record
   if (!(key === null || isBytes(key)) || !(value === null || isBytes(value))) return false
-  return headers === undefined || (Array.isArray(headers) && headers.every(isCompleteHeader))
+  return headers === undefined || (Array.isArray(headers) && headers.every(isEncodableHeader))
 }
 
-function isCompleteHeader(header: Header | null | undefined): boolean {
+function isEncodableHeader(header: Header | null | undefined): boolean {
   return isBytes(header?.key) && (header.value === null || isBytes(header.value))
 }
 

@@ -36,7 +36,7 @@ export class PayloadBuffer {
   }
 
   /** Whether a batch is small enough to be added. */
-  static suits(batch: RecordBatch): boolean {
+  static accepts(batch: RecordBatch): boolean {
     return batch.sizeInBytes <= MAX_BATCH_BYTES
   }
 
@@ -52,7 +52,7 @@ export class PayloadBuffer {
    * worker has decompressed already
    */
   add(batch: RecordBatch, maxDecompressedBytes = Infinity, usesPool = false): boolean {
-    if (!PayloadBuffer.suits(batch)) return false
+    if (!PayloadBuffer.accepts(batch)) return false
     const maxBytes = Math.min(maxDecompressedBytes, this.bytes.length - this.length)
     try {
       const type = batch.compressionType

@@ -21,7 +21,7 @@ const AHEAD_BYTES = 16 * 1024
  * The input of `countCrc32cMatches`, with three numbers for each batch: the start and the end of
  * the bytes that its CRC covers, and the stored CRC.
  */
-const claims = new Int32Array(CLAIM_WORDS * Math.ceil(AHEAD_BYTES / RECORD_BATCH_OVERHEAD))
+const crcRanges = new Int32Array(CLAIM_WORDS * Math.ceil(AHEAD_BYTES / RECORD_BATCH_OVERHEAD))
 
 /**
  * Checks the CRC-32C of the batch at `start`, and of some following batches that are complete
@@ -29,7 +29,7 @@ const claims = new Int32Array(CLAIM_WORDS * Math.ceil(AHEAD_BYTES / RECORD_BATCH
  * first is not. The magic of the batches is not checked.
  * @param words a DataView of the same memory as `bytes`
  */
-export function endOfProvenBatches(
+export function endOfVerifiedBatches(
   bytes: Buffer,
   words: DataView,
   start: number,
@@ -39,11 +39,11 @@ export function endOfProvenBatches(
   for (let at = start; at - start < AHEAD_BYTES && end - at >= RECORD_BATCH_OVERHEAD;) {
     const size = LOG_OVERHEAD_BYTES + words.getInt32(at + SIZE_POSITION)
     if (size < RECORD_BATCH_OVERHEAD || size > end - at) break
-    claims[used++] = at + ATTRIBUTES_POSITION
-    claims[used++] = at + size
-    claims[used++] = words.getInt32(at + CRC_POSITION)
+    crcRanges[used++] = at + ATTRIBUTES_POSITION
+    crcRanges[used++] = at + size
+    crcRanges[used++] = words.getInt32(at + CRC_POSITION)
     at += size
   }
-  const count = countCrc32cMatches(bytes, claims, used / CLAIM_WORDS)
-  return count === 0 ? start : (claims[(count - 1) * CLAIM_WORDS + 1] ?? start)
+  const count = countCrc32cMatches(bytes, crcRanges, used / CLAIM_WORDS)
+  return count === 0 ? start : (crcRanges[(count - 1) * CLAIM_WORDS + 1] ?? start)
 }

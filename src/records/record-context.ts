@@ -21,7 +21,7 @@ export interface RecordContext {
  * Returns the context of a record of `batch`. The record's key is needed only in a control batch,
  * where it holds the type.
  */
-export function contextOf(batch: Batch, key: Buffer | null): RecordContext {
+export function recordContextOf(batch: Batch, key: Buffer | null): RecordContext {
   const { timestampType, partitionLeaderEpoch, producerId, producerEpoch } = batch
   const { isTransactional, isControl } = batch
   const context = {

@@ -10,7 +10,7 @@ type Step = IteratorResult<LogRecord, void>
  * V8 cannot inline a generator into the loop that uses it, which doubles the time for small
  * records.
  */
-export class RecordIterator
+export class BatchRecordIterator
   extends Iterator<LogRecord, void, void>
   implements Generator<LogRecord, void, void>
 {

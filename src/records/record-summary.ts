@@ -39,13 +39,13 @@ interface BuiltBatch {
  * The stored summaries, by the Buffer that a builder has returned. A copy or another view of the
  * same bytes has no entry.
  */
-const built = new WeakMap<Buffer, BuiltBatch>()
+const builtBatches = new WeakMap<Buffer, BuiltBatch>()
 
 /**
  * Computes and stores the summary of a batch that was just compressed from `payload`, so that
  * {@link recordSummaryOf} need not decompress it.
  */
-export function rememberBuilt(batch: Buffer, payload: Buffer, count: number): void {
+export function summarizeBuiltBatch(batch: Buffer, payload: Buffer, count: number): void {
   try {
     const summary =
       summaryOfPlain(payload, 0, count) ?? summaryOfAny(new RecordCursor(payload, count, {}))
@@ -61,7 +61,7 @@ export function rememberBuilt(batch: Buffer, payload: Buffer, count: number): vo
  * {@link recordSummaryOf} need not read them.
  */
 export function rememberSummary(batch: Buffer, payloadBytes: number, summary: RecordSummary): void {
-  built.set(batch, { crc: batch.readUInt32BE(CRC_POSITION), payloadBytes, summary })
+  builtBatches.set(batch, { crc: batch.readUInt32BE(CRC_POSITION), payloadBytes, summary })
 }
 
 /**
@@ -70,12 +70,12 @@ export function rememberSummary(batch: Buffer, payloadBytes: number, summary: Re
  * @param batch must have records, and a checksum that is verified or trusted, because only the
  * checksum reveals that a built batch was changed
  */
-export function summaryOf(batch: RecordBatch, options: ReadRecordsOptions): RecordSummary {
+export function recordSummaryOf(batch: RecordBatch, options: ReadRecordsOptions): RecordSummary {
   const { buffer, count } = batch
   const { bounds, maxDecompressedBytes = DEFAULT_MAX_DECOMPRESSED_BYTES } = options
   const isCompressed = batch.compressionId !== 0
   if (bounds === undefined) {
-    const known = built.get(buffer)
+    const known = builtBatches.get(buffer)
     if (known?.crc === batch.crc && known.payloadBytes <= maxDecompressedBytes) return known.summary
   }
   const payload = isCompressed ? batch.payload(options) : buffer

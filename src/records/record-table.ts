@@ -14,7 +14,7 @@ import {
 } from './layout.ts'
 import { type RecordBatch } from './record-batch.ts'
 import { incrementSequence } from './sequences.ts'
-import { contextOf, type RecordContext } from './record-context.ts'
+import { recordContextOf, type RecordContext } from './record-context.ts'
 import type { LogRecord, RecordHeader } from './record.ts'
 
 /**
@@ -104,7 +104,7 @@ export class RecordTable {
    * sequences are computed.
    */
   readonly #bases = {
-    hasOwnTimes: true,
+    isCreateTime: true,
     baseOffset: 0,
     baseTime: 0,
     baseSequence: 0,
@@ -138,7 +138,7 @@ export class RecordTable {
     if (count < 0 || count * MIN_RECORD_BYTES > end - start) return false
     if (rowCount > MAX_ROWS || end > MAX_POSITION || batch.isControl) return false
     if (rowCount * ROW_FIELDS > this.fields.length) this.#grow(rowCount)
-    this.#noteContext(batch)
+    this.#addContext(batch)
     if (!this.#readBases(batch) || !this.#readRows(start, end, rowCount)) return false
     if (this.#batchCount++ === 0) this.start = start
     this.end = end
@@ -220,7 +220,7 @@ export class RecordTable {
    * Adds the batch's context, unless it equals the last one. Neighbouring batches usually have the
    * same context, and comparing it costs less than creating it.
    */
-  #noteContext(batch: RecordBatch): void {
+  #addContext(batch: RecordBatch): void {
     const leaderEpoch = batch.partitionLeaderEpoch
     const high = batch.int32(PRODUCER_ID_POSITION)
     const low = batch.int32(PRODUCER_ID_POSITION + 4)
@@ -240,7 +240,7 @@ export class RecordTable {
     bits[at + 1] = high
     bits[at + 2] = leaderEpoch
     bits[at + 3] = rest
-    this.#contexts.push(contextOf(batch, null))
+    this.#contexts.push(recordContextOf(batch, null))
   }
 
   /**
@@ -249,10 +249,10 @@ export class RecordTable {
    */
   #readBases(batch: RecordBatch): boolean {
     const bases = this.#bases
-    bases.hasOwnTimes = batch.timestampType === 'CreateTime'
+    bases.isCreateTime = batch.timestampType === 'CreateTime'
     bases.baseOffset = batch.int64Number(OFFSET_POSITION)
     bases.baseTime = batch.int64Number(
-      bases.hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION,
+      bases.isCreateTime ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION,
     )
     bases.baseSequence = batch.baseSequence
     bases.lastOffsetDelta = batch.lastOffsetDelta
@@ -265,7 +265,7 @@ export class RecordTable {
    * its fields were inside it.
    */
   #readRows(start: number, end: number, rowCount: number): boolean {
-    const { hasOwnTimes, baseOffset, baseTime, baseSequence, lastOffsetDelta } = this.#bases
+    const { isCreateTime, baseOffset, baseTime, baseSequence, lastOffsetDelta } = this.#bases
     const { bytes, fields, numbers } = this
     const context = this.#contexts.length - 1
     this.#at = start
@@ -296,7 +296,7 @@ export class RecordTable {
       fields[field + BATCH] = this.#batchCount
       fields[field + CONTEXT] = context
       numbers[2 * row] = baseOffset + offsetDelta
-      numbers[2 * row + 1] = hasOwnTimes ? baseTime + timeDelta : baseTime
+      numbers[2 * row + 1] = isCreateTime ? baseTime + timeDelta : baseTime
     }
     return this.#at === end
   }

@@ -41,11 +41,11 @@ const LARGE_BYTES = 1024 * 1024
  * The option that makes the library return its results in memory that V8 accounts for. V8 collects
  * other memory too late, so the results for a large batch would pile up.
  */
-const COPIED = { copyOutputData: true } as const
+const COPY_OUTPUT = { copyOutputData: true } as const
 
 interface Snappy {
-  compressSync(input: Buffer, options: typeof COPIED): Buffer
-  uncompressSync(input: Buffer, options: typeof COPIED): string | Buffer
+  compressSync(input: Buffer, options: typeof COPY_OUTPUT): Buffer
+  uncompressSync(input: Buffer, options: typeof COPY_OUTPUT): string | Buffer
 }
 
 function snappy(): Snappy {
@@ -57,7 +57,7 @@ function snappy(): Snappy {
  * use.
  */
 export function writeSnappyBlock(bytes: Buffer): Buffer {
-  return snappy().compressSync(bytes, COPIED)
+  return snappy().compressSync(bytes, COPY_OUTPUT)
 }
 
 export function writeSnappy(bytes: Buffer): Buffer[] {
@@ -140,7 +140,7 @@ function readBlock(block: Buffer, at: number, output: DecompressedOutput): void 
   const library = snappy()
   let piece: string | Buffer
   try {
-    piece = library.uncompressSync(block, COPIED)
+    piece = library.uncompressSync(block, COPY_OUTPUT)
   } catch (cause) {
     throw output.broken('snappy', `the block at byte ${at} is broken`, cause)
   }

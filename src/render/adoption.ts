@@ -2,7 +2,7 @@
  * Renders the result of the `adopt` command, which copies partition directories into a log
  * directory that a broker can start on.
  */
-import type { FormerRetention } from '../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../internal-topics/placement/destination-configs.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
 import { retentionOffText } from './retention-text.ts'
@@ -10,7 +10,7 @@ import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
 
 /** The fields of the result of `adopt` that the text uses. */
-export interface ShownAdoption {
+export interface AdoptionSummary {
   readonly root: string
   readonly node?: {
     readonly nodeId: number
@@ -21,7 +21,7 @@ export interface ShownAdoption {
     readonly topic: string
     readonly topicId: string
     readonly config: Readonly<Record<string, string>>
-    readonly retention: FormerRetention
+    readonly retention: PreviousRetention
     readonly hadUnknownConfig: boolean
   }[]
   readonly partitions: readonly {
@@ -36,7 +36,7 @@ export interface ShownAdoption {
 /**
  * Returns a table of the adopted partitions, followed by notes on what the user still has to do.
  */
-export function adoptionText({ node, topics, partitions }: ShownAdoption, width: number): string {
+export function adoptionText({ node, topics, partitions }: AdoptionSummary, width: number): string {
   const ids = new Map(topics.map(({ topic, topicId }) => [topic, topicId]))
   const table = renderTable({
     head: ['partition', 'log start', 'log end', 'topic id'],
@@ -77,7 +77,7 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
   return [table, '', ...retentionLines(topics, textWidth(width)), ...lines].join('\n')
 }
 
-function retentionLines(topics: ShownAdoption['topics'], width: number): string[] {
+function retentionLines(topics: AdoptionSummary['topics'], width: number): string[] {
   const kept = topics.filter(({ retention }) => Object.keys(retention).length > 0)
   const [first, second] = kept
   if (first === undefined) return []

@@ -6,7 +6,7 @@ import { wrap } from './wrap.ts'
 
 /** The human-readable totals of an append: one line for a directory, one for each partition of a topic. */
 export function appendText(totals: AppendedTotals, width = Infinity): string {
-  if (!isOfTopic(totals)) return wrap(folderText(totals), width)
+  if (!isOfTopic(totals)) return wrap(partitionDirText(totals), width)
   if (totals.length === 0) return 'nothing appended'
   const lines = totals.map((each) => wrap(`${each.partition}: ${appendedText(each)}`, width))
   const { partition = '', createdPartitions, retention } = totals[0] ?? {}
@@ -23,7 +23,7 @@ function isOfTopic(totals: AppendedTotals): totals is readonly PartitionTotals[]
   return Array.isArray(totals)
 }
 
-function folderText(totals: AppendTotals): string {
+function partitionDirText(totals: AppendTotals): string {
   const { firstOffset, lastOffset, batches, duplicates, segmentsRolled } = totals
   const parts: string[] = []
   if (firstOffset === null || lastOffset === null) parts.push('nothing appended')

@@ -13,12 +13,14 @@ export function consequencesAmong(
   damagedEnds: readonly string[],
 ): Set<Finding> {
   const filesWith = (...codes: FindingCode[]): Set<string> =>
-    new Set(findings.filter(({ code }) => codes.includes(code)).map(({ file }) => plain(file)))
+    new Set(
+      findings.filter(({ code }) => codes.includes(code)).map(({ file }) => normalizedPath(file)),
+    )
   const cutLogs = filesWith('L1-torn-tail', 'L1-incomplete-batch')
   const lostEnds = filesWith('P4-lost-end')
-  const earlyEnds = new Set([...lostEnds, ...damagedEnds.map(plain)])
+  const earlyEnds = new Set([...lostEnds, ...damagedEnds.map(normalizedPath)])
   const follows = ({ code, file, message }: Finding): boolean => {
-    const path = plain(file)
+    const path = normalizedPath(file)
     if (code === 'S2-beyond-log-end' || code === 'E2-start-beyond-end')
       return earlyEnds.has(dirname(path))
     if (code === 'I5-position') return cutLogs.has(path.replace(/\.index$/, '.log'))
@@ -33,6 +35,6 @@ export function consequencesAmong(
 }
 
 /** Normalizes a path, so that it has no `./` and no trailing separator. */
-function plain(path: string): string {
+function normalizedPath(path: string): string {
   return join(path, '.')
 }

@@ -7,13 +7,13 @@ import { formatBytes, formatCount, formatDuration, plural, sentence } from './fo
 import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
 import { consequencesAmong } from './consequences.ts'
-import { type ShownFinding, withFoldedWarnings } from './folded-warnings.ts'
-import { caveatsText, countOf, notesText } from './notes-text.ts'
+import { type FoldedFinding, withFoldedWarnings } from './folded-warnings.ts'
+import { caveatsText, countFindings, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { escapeLine } from '../base/text/escape.ts'
-import type { VerifiedRoot } from '../operations/verify/source.ts'
+import type { VerifiedLogDir } from '../operations/verify/source.ts'
 
 export interface PrintedVerification {
   readonly partitions: number
@@ -67,7 +67,7 @@ export function findingsText(
      * The log directory, if a whole one was checked. The text then says whether a broker can start
      * on it, which needs the metadata log too.
      */
-    readonly root?: VerifiedRoot | undefined
+    readonly logDir?: VerifiedLogDir | undefined
     /**
      * Whether the metadata log was available, if partitions were checked without their whole log
      * directory.
@@ -82,27 +82,27 @@ export function findingsText(
   const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
   const inFull = listed.filter((finding) => !isShort(finding) && !hidden.has(finding))
-  const shown = verbose ? inFull : withFoldedWarnings(inFull, folderOf)
+  const folded = verbose ? inFull : withFoldedWarnings(inFull, findingDirOf)
   const most = verbose ? Infinity : MAX_OF_KIND
   let text = ''
   for (const { code, message, hint = '' } of result.findings)
     if (code === FULL_DISK)
       text += `${wrap(sentence(message), width)}\n${wrapHint(hint, width)}\n\n`
-  for (const [file, findings] of worstFirst(Map.groupBy(shown, ({ file }) => file)))
+  for (const [file, findings] of worstFirst(Map.groupBy(folded, ({ file }) => file)))
     text += `${fileText(file, findings, { color, width, most })}\n`
   const leftOut = [
-    ...(shown.length < inFull.length ? ['--verbose lists each warning.'] : []),
-    ...(hidden.size > 0 ? [consequencesText(countOf([...hidden]))] : []),
+    ...(folded.length < inFull.length ? ['--verbose lists each warning.'] : []),
+    ...(hidden.size > 0 ? [consequencesText(countFindings([...hidden]))] : []),
   ]
   if (leftOut.length > 0) text += `${paint('dim', wrap(leftOut.join(' '), width), color)}\n\n`
-  const hasMetadata = options.root?.hasMetadata ?? options.knowsTopics ?? false
+  const hasMetadata = options.logDir?.hasMetadata ?? options.knowsTopics ?? false
   text +=
     least === 'info'
       ? notesText(listed.filter(isShort), { color, width, base, hasMetadata })
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
-  const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [start, kraftVerdict(options.root), lostPartitions(result.findings)].filter(
+  const start = options.logDir === undefined ? '' : startVerdict(result.findings, options.logDir)
+  const after = [start, kraftVerdict(options.logDir), lostPartitions(result.findings)].filter(
     (each) => each !== '',
   )
   const counted = result.findings.filter((finding) => !isShort(finding))
@@ -116,8 +116,8 @@ function consequencesText(count: number): string {
 
 /** Sorts the files by their worst finding. Files of the same severity keep their order. */
 function worstFirst(
-  byFile: ReadonlyMap<string, readonly ShownFinding[]>,
-): readonly (readonly [string, readonly ShownFinding[]])[] {
+  byFile: ReadonlyMap<string, readonly FoldedFinding[]>,
+): readonly (readonly [string, readonly FoldedFinding[]])[] {
   const severities = Object.keys(STYLES)
   const rank = (findings: readonly Finding[]): number =>
     severities.findIndex((each) => findings.some(({ severity }) => severity === each))
@@ -129,20 +129,20 @@ function worstFirst(
 
 /** A line for each partition with errors or warnings, and one for the others. */
 function partitionVerdicts(result: PrintedVerification, color: boolean): string {
-  const byFolder = new Map<string, Finding[]>()
+  const byDir = new Map<string, Finding[]>()
   for (const finding of result.findings) {
     if (finding.severity === 'info') continue
-    const folder = folderOf(finding)
-    const group = byFolder.get(folder)
-    if (group === undefined) byFolder.set(folder, [finding])
+    const dir = findingDirOf(finding)
+    const group = byDir.get(dir)
+    if (group === undefined) byDir.set(dir, [finding])
     else group.push(finding)
   }
-  if (byFolder.size === 0) return ''
-  const lines = [...byFolder].map(
-    ([folder, findings]) => `${escapeLine(folder)}: ${verdict(findings, color)}\n`,
+  if (byDir.size === 0) return ''
+  const lines = [...byDir].map(
+    ([dir, findings]) => `${escapeLine(dir)}: ${verdict(findings, color)}\n`,
   )
   const others =
-    byFolder.size < result.partitions ? `${paint('green', 'Intact', color)}: all others\n` : ''
+    byDir.size < result.partitions ? `${paint('green', 'Intact', color)}: all others\n` : ''
   return `${lines.join('')}${others}\n`
 }
 
@@ -153,16 +153,16 @@ const OF_PARTITION = /^P[2346]-/
  * Returns the directory that a finding belongs to: its `file` if that is a partition directory, and
  * otherwise the parent of its `file`.
  */
-function folderOf({ file: path, code }: Finding): string {
-  const [, folder = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
-  return folder === '' || OF_PARTITION.test(code) || /-(\d+|delete|stray|future)$/.test(name)
+function findingDirOf({ file: path, code }: Finding): string {
+  const [, dir = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
+  return dir === '' || OF_PARTITION.test(code) || /-(\d+|delete|stray|future)$/.test(name)
     ? path
-    : folder
+    : dir
 }
 
 function fileText(
   file: string,
-  findings: readonly ShownFinding[],
+  findings: readonly FoldedFinding[],
   {
     color,
     width,
@@ -171,17 +171,17 @@ function fileText(
 ): string {
   let text = `${paint('bold', escapeLine(file), color)}\n`
   const hinted = new Set<string>()
-  const shown = new Map<string, number>()
+  const printedCounts = new Map<string, number>()
   const more = new Map<string, number>()
   for (const finding of findings) {
     const { severity, code, position, offset, message, hint, foldedCount, repeated = 1 } = finding
     const kind = `${paint(STYLES[severity], severity, color)} ${code}`
-    const count = shown.get(kind) ?? 0
+    const count = printedCounts.get(kind) ?? 0
     if (count === most) {
       more.set(kind, (more.get(kind) ?? 0) + (foldedCount ?? repeated))
       continue
     }
-    shown.set(kind, count + 1)
+    printedCounts.set(kind, count + 1)
     const place = [
       position === undefined ? undefined : `byte ${position}`,
       offset === undefined ? undefined : `offset ${offset}`,
@@ -228,7 +228,7 @@ function summaryLine(result: PrintedVerification, width: number): string {
  */
 function startVerdict(
   findings: readonly Finding[],
-  { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedRoot,
+  { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedLogDir,
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
@@ -263,9 +263,9 @@ function startVerdict(
  * Returns the warning about a log directory that is, or may be, from a broker with ZooKeeper. It is
  * empty for a KRaft node.
  */
-function kraftVerdict(root: VerifiedRoot | undefined): string {
-  if (root?.zooKeeper === undefined) return ''
-  const { isCertain, warning } = root.zooKeeper
+function kraftVerdict(logDir: VerifiedLogDir | undefined): string {
+  if (logDir?.zooKeeper === undefined) return ''
+  const { isCertain, warning } = logDir.zooKeeper
   return isCertain
     ? sentence(warning)
     : `No file tells whether the broker used ZooKeeper. If it did, then ${warning}. If it used KRaft, it does not start without its meta.properties: verify all its log directories together.`
@@ -318,7 +318,7 @@ const UNREADABLE = 'N5-unreadable'
 
 function verdict(findings: readonly Finding[], color: boolean): string {
   const of = (severity: Severity): number =>
-    countOf(findings.filter((finding) => finding.severity === severity))
+    countFindings(findings.filter((finding) => finding.severity === severity))
   const { words, severity, counted } = verdictOf({
     fatal: of('fatal'),
     error: of('error'),

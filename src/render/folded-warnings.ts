@@ -5,10 +5,10 @@
 import { basename, extname } from 'node:path'
 import type { Finding } from '../sources/finding.ts'
 import { formatCount } from './format.ts'
-import { countOf } from './notes-text.ts'
+import { countFindings } from './notes-text.ts'
 
 /** A finding as the report lists it, which may stand for several warnings. */
-export interface ShownFinding extends Finding {
+export interface FoldedFinding extends Finding {
   /** The number of warnings that were folded into this one, if there were several. */
   readonly foldedCount?: number
   /** The lines that replace the message if the folded warnings are about several files. */
@@ -22,25 +22,25 @@ export interface ShownFinding extends Finding {
  */
 export function withFoldedWarnings(
   findings: readonly Finding[],
-  folderOf: (finding: Finding) => string,
-): ShownFinding[] {
+  dirOf: (finding: Finding) => string,
+): FoldedFinding[] {
   // Codes that begin with K concern the log directory, whose files have findings about different
   // partitions, so they are not folded.
   const isFoldable = ({ severity, code }: Finding): boolean =>
     severity === 'warning' && !code.startsWith('K')
   const groups = Map.groupBy(findings, (each) =>
-    isFoldable(each) ? [folderOf(each), each.code, each.hint].join('\0') : each,
+    isFoldable(each) ? [dirOf(each), each.code, each.hint].join('\0') : each,
   )
-  return [...groups.values()].flatMap((group): ShownFinding[] => {
+  return [...groups.values()].flatMap((group): FoldedFinding[] => {
     const [first, second] = group
     if (first === undefined || second === undefined) return [...group]
-    const foldedCount = countOf(group)
+    const foldedCount = countFindings(group)
     if (group.every(({ file }) => file === first.file)) return [{ ...first, foldedCount }]
     const { code, severity, message, hint } = first
     const lines = [...Map.groupBy(group, ({ file }) => extname(file)).values()].flatMap(
       kindOfFileText,
     )
-    const file = folderOf(first)
+    const file = dirOf(first)
     return [{ code, severity, file, message, ...(hint && { hint }), foldedCount, lines }]
   })
 }
@@ -52,7 +52,7 @@ export function withFoldedWarnings(
 function kindOfFileText(warnings: readonly Finding[]): string[] {
   const [first] = warnings
   if (first === undefined) return []
-  const more = countOf(warnings) - 1
+  const more = countFindings(warnings) - 1
   const others = more === 0 ? '' : ` (and ${formatCount(more)} more)`
   return [`${basename(first.file)}: ${first.message}${others}`]
 }

@@ -2,7 +2,7 @@ import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { renderTable } from './table.ts'
 
 /** The fields of the result of the `mirror` command that the text uses. */
-export interface ShownMirror {
+export interface MirrorSummary {
   readonly partitions: readonly {
     readonly partition: string
     readonly logStartOffset: bigint
@@ -21,7 +21,7 @@ export interface ShownMirror {
 }
 
 export function mirrorText(
-  { partitions, groups, bytes, keepMs }: ShownMirror,
+  { partitions, groups, bytes, keepMs }: MirrorSummary,
   width: number,
 ): string {
   const table = renderTable({

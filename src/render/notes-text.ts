@@ -80,12 +80,12 @@ export function notesText(notes: readonly Finding[], options: NotesOptions): str
   const { color, width, hasMetadata } = options
   // With the topics' configs, a lost segment is an error of its own. Without them, as with ZooKeeper, a gap may be its only sign.
   const knowsConfigs = hasMetadata && notes.every(({ code }) => code !== 'K14-older-writer')
-  const told = notes.filter(
+  const reported = notes.filter(
     ({ code }) => !(code === 'N2-offset-gap' ? knowsConfigs : ROUTINE.has(code)),
   )
-  if (told.length === 0) return ''
-  const texts = [...new Set(told.map(({ code }) => code))].flatMap((code) => {
-    const ofKind = told.filter((note) => note.code === code)
+  if (reported.length === 0) return ''
+  const texts = [...new Set(reported.map(({ code }) => code))].flatMap((code) => {
+    const ofKind = reported.filter((note) => note.code === code)
     return OF_DIRECTORY.has(code)
       ? ofKind.map((note) => kindText([note], options))
       : kindText(ofKind, options)
@@ -117,7 +117,7 @@ function partitionsText(code: FindingCode, notes: readonly Finding[]): string | 
 }
 
 /** Counts findings, including the repetitions that one finding stands for. */
-export function countOf(findings: readonly Finding[]): number {
+export function countFindings(findings: readonly Finding[]): number {
   return findings.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
 
@@ -129,7 +129,7 @@ function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'
   if (ofAll !== undefined) return ofAll
   const path = shortPath(file, base)
   const place = path === '' || message.split(/[\s:;,]+/).includes(path) ? '' : `${path}: `
-  const more = countOf(notes) - 1
+  const more = countFindings(notes) - 1
   return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
 }
 

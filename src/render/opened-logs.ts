@@ -1,7 +1,7 @@
 /** Words the lines that the broker logs at its start, after it has opened a log directory. */
-import { type LogManager, parsePartitionFolder } from '../storage/index.ts'
+import { type LogManager, parsePartitionDir } from '../storage/index.ts'
 import { formatCount, formatDuration, plural } from './format.ts'
-import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../internal-topics/internal-topics.ts'
 
 /** The maximum number of offline logs, and of losses, that get a line each. */
 const MAX_LINES = 50
@@ -17,7 +17,12 @@ export interface OpenedLine {
  * and the offsets that are not served.
  */
 export function openedLines(
-  { root, logs, offline, opened: open }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
+  {
+    root: logDir,
+    logs,
+    offline,
+    opened: open,
+  }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
   options: {
     /** The broker's notes about the directory. */
     readonly notes: readonly string[]
@@ -43,12 +48,12 @@ export function openedLines(
   // As in the commands `topics` and `info`, the counts leave out Kafka's internal topics.
   const topicsOf = (names: Iterable<string>): readonly string[] =>
     [...names]
-      .flatMap((name) => parsePartitionFolder(name)?.topic ?? [])
-      .filter((topic) => !isKafkasOwn(topic))
+      .flatMap((name) => parsePartitionDir(name)?.topic ?? [])
+      .filter((topic) => !isKafkaInternalTopic(topic))
   const served = topicsOf(logs.keys())
   const topics = new Set([...served, ...topicsOf(offline.keys())])
   const counts = `${plural(topics.size, 'topic')}, ${plural(served.length, 'partition')}`
-  add('info', [`${root}: ${counts}; ${opened} in ${formatDuration(openMs)}`])
+  add('info', [`${logDir}: ${counts}; ${opened} in ${formatDuration(openMs)}`])
   const failures = Array.from(
     offline,
     ([name, { error }]) => `${name} is offline: ${reasonOf(error)}`,

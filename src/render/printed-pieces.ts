@@ -5,7 +5,7 @@
  */
 import { escapeLines } from '../base/text/escape.ts'
 import { TextBuffer } from '../base/text/text-buffer.ts'
-import { copiedDecoding } from '../formats/decode/decoding.ts'
+import { workerDecoding } from '../formats/decode/decoding.ts'
 import type { ExportJob } from '../formats/export/run.ts'
 import { consume } from '../sources/read/consume.ts'
 import type { MakeOutput, Makers } from '../sources/read/pieces/maker.ts'
@@ -16,11 +16,11 @@ import { isFull, partitionFormat, type PrintJob, type WriteSome } from './record
  * `export`.
  */
 export const PIECE_MAKERS: Makers = {
-  decodingOf: copiedDecoding,
+  decodingOf: workerDecoding,
   outputOf: async (job) =>
     job.kind === 'print'
       ? printMaker(job as PrintJob)
-      : (await import('../formats/export/exported-pieces.ts')).exportMaker(job as ExportJob),
+      : (await import('../formats/export/exported-pieces.ts')).pieceExporter(job as ExportJob),
 }
 
 /** Returns the function that prints the records of one piece through `write`, and counts them. */
@@ -29,7 +29,7 @@ function printMaker(job: PrintJob): MakeOutput {
   return async (source, { write, selection, ...reading }) => {
     const { ofBatch, ofWindow } = partitionFormat(job, source)
     let records = 0
-    const passOn = (): void => {
+    const flush = (): void => {
       for (const part of text.parts()) {
         if (typeof part !== 'string') write(part)
         else write(Buffer.from(job.format === 'text' ? escapeLines(part) : part))
@@ -37,7 +37,7 @@ function printMaker(job: PrintJob): MakeOutput {
       text.clear()
     }
     const take = (writeSome: WriteSome): true => {
-      for (; ; passOn()) {
+      for (; ; flush()) {
         records += writeSome(text, Infinity)
         if (!isFull(text)) return true
       }
@@ -47,7 +47,7 @@ function printMaker(job: PrintJob): MakeOutput {
       take: (selected) => take(ofBatch(selected)),
       takeWindow: ofWindow && ((window) => take(ofWindow(window))),
     })
-    passOn()
+    flush()
     return { records }
   }
 }

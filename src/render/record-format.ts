@@ -7,7 +7,7 @@ import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'
 import {
-  headOf,
+  jsonLineStartOf,
   partitionColumnsOf,
   writeRecordJson,
   type Encodings,
@@ -76,7 +76,7 @@ export function recordFormat(
   }
   switch (format) {
     case 'text':
-      return textFormat(options)
+      return textRecordFormat(options)
     case 'ndjson':
       return ndjsonRecordFormat(options)
     case 'template':
@@ -156,7 +156,7 @@ function recordLines(
  * Returns the human-readable format: `offset time key value [header=value …]`, after the partition
  * if there is a label.
  */
-export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
+export function textRecordFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(label === undefined ? '' : `${escapeLine(label)}  `)
   return recordLines(
     (out, view) => {
@@ -216,5 +216,5 @@ export function batchFormat({ encodings, label, isFiltered }: RecordFormatOption
 }
 
 function headOfLines(label: string | undefined): string {
-  return escapeData(headOf(label === undefined ? undefined : partitionColumnsOf(label)))
+  return escapeData(jsonLineStartOf(label === undefined ? undefined : partitionColumnsOf(label)))
 }

@@ -3,7 +3,7 @@ import { encodedPieces, LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { type LoopFormat, templateInLoop } from '../sources/read/print-loop.ts'
 import type { Encoding, Encodings } from '../sources/read/record-json.ts'
-import type { ByteRange, RecordView } from '../sources/read/record-view.ts'
+import type { ByteView, RecordView } from '../sources/read/record-view.ts'
 import { writeTime } from './record-text.ts'
 
 /**
@@ -106,7 +106,7 @@ function partsOf(text: string): Part[] {
 
 function writeBytes(
   out: TextBuffer,
-  { source, start, end, length }: ByteRange,
+  { source, start, end, length }: ByteView,
   encoding: Encoding,
 ): void {
   if (length <= 0) return

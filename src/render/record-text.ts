@@ -11,7 +11,7 @@ import {
 import type { Encoding, Encodings } from '../sources/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../base/text/escape.ts'
 import { endOfVisibleUtf8 } from '../base/text/visible-utf8.ts'
-import type { ByteRange, RecordContext, RecordView } from '../sources/read/record-view.ts'
+import type { ByteView, RecordContext, RecordView } from '../sources/read/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could
@@ -70,7 +70,7 @@ export function decodedToText({
   return [`${key.type} ${escapeData(key.data)}`, data]
 }
 
-function writeBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): void {
+function writeBytes(out: TextBuffer, range: ByteView, encoding: Encoding): void {
   const { source, start, end, length } = range
   if (encoding === 'utf8' && length >= 0 && length < LARGE_BYTES) {
     const before = out.length

@@ -4,7 +4,7 @@
  */
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { hasWindowsShell } from '../base/platform/user.ts'
-import type { FormerRetention } from '../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../internal-topics/placement/destination-configs.ts'
 import { wrap } from './wrap.ts'
 
 const PLACEHOLDERS: Readonly<Record<string, string>> = {
@@ -16,7 +16,7 @@ const PLACEHOLDERS: Readonly<Record<string, string>> = {
  * Returns the flags of `kafka-configs.sh` that set retention limits, with placeholders for the user
  * to fill in. The previous limits would delete the records.
  */
-export function placeholderFlags(retention: FormerRetention): string {
+export function placeholderFlags(retention: PreviousRetention): string {
   const pairs = Object.keys(retention).map((name) => `${name}=${PLACEHOLDERS[name]}`)
   return `--add-config ${pairs.join()}`
 }
@@ -31,7 +31,7 @@ export function placeholderFlags(retention: FormerRetention): string {
 export function retentionOffText(
   subject: string,
   topic: string,
-  retention: FormerRetention,
+  retention: PreviousRetention,
   width: number,
 ): string {
   const connection = ['--bootstrap-server', 'HOST:PORT']

@@ -20,13 +20,13 @@ export interface CodeStatus {
  */
 export function verboseVersion(
   { name, version }: { name: string; version: string },
-  root: string,
+  packageDir: string,
   code: CodeStatus,
 ): string {
   return [
     `${name}/${version} ${process.platform}-${process.arch} node-${process.version}`,
     `CRC-32C: ${checksumImplementation()}`,
-    `docs: ${root}docs`,
+    `docs: ${packageDir}docs`,
     `compiled code: ${codeText(code)}\n`,
   ].join('\n')
 }

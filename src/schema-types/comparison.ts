@@ -35,7 +35,7 @@ export function inField(name: string, problems: readonly Problem[]): Problem[] {
  * The state of one comparison of a reader's schema with a writer's. It caches the result for each
  * pair of types, because types can contain themselves, and it limits the work.
  */
-export class Comparison extends StepBudget {
+export class SchemaComparison extends StepBudget {
   /** The changes that are compatible, but alter the meaning of values. */
   readonly warnings = new Set<string>()
   readonly #known = new Map<object, Map<object, Problem[]>>()

@@ -4,7 +4,7 @@
  */
 import { InvalidInputError } from '../base/errors.ts'
 import { messageOf } from '../base/platform/system-errors.ts'
-import { checkLevel } from './limits.ts'
+import { checkNestingLevel } from './limits.ts'
 
 /** A JSON number, as it was written. */
 export class JsonNumber {
@@ -39,7 +39,7 @@ export function parseJsonTree(text: string): Json {
   const tokens = text.matchAll(TOKEN)
   const next = (): string => tokens.next().value?.[0] ?? ''
   const read = (token: string, depth: number): Json => {
-    checkLevel(depth / DEPTH_PER_LEVEL - 1)
+    checkNestingLevel(depth / DEPTH_PER_LEVEL - 1)
     if (token === '[') {
       const items: Json[] = []
       for (let item = next(); item !== ']'; item = next()) items.push(read(item, depth + 1))

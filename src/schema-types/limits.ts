@@ -15,7 +15,7 @@ const MAX_STEPS = 1_000_000
 /** The error for a schema that may be valid, but exceeds a limit. */
 export class SchemaLimitError extends InvalidInputError {}
 
-export function checkLevel(level: number): void {
+export function checkNestingLevel(level: number): void {
   if (level > MAX_LEVELS)
     throw new SchemaLimitError(`the schema has more than ${MAX_LEVELS} levels`)
 }

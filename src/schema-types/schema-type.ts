@@ -1,4 +1,4 @@
-import type { Comparison, Problem } from './comparison.ts'
+import type { SchemaComparison, Problem } from './comparison.ts'
 
 /**
  * A parsed schema of Avro, Protobuf or JSON Schema, with the operations that a schema registry
@@ -30,5 +30,5 @@ export interface ParsedSchema<Model = unknown> {
    * Returns the reasons why this schema cannot read data that was written with `writer`, a schema
    * of the same type. The list is empty if it can.
    */
-  problemsReading(writer: Model, comparison: Comparison): Problem[]
+  problemsReading(writer: Model, comparison: SchemaComparison): Problem[]
 }

@@ -31,7 +31,7 @@ export interface BoundListener {
 }
 
 /** The limits that all listeners of a broker share: on connections and on request memory. */
-export interface ListenerShares {
+export interface SharedListenerLimits {
   /** The number of listeners, among which the connection limit is divided equally. */
   readonly count: number
   /** The number of open connections of each client address, over all listeners. */
@@ -40,7 +40,10 @@ export interface ListenerShares {
 }
 
 /** Creates the shared limits for a broker with `count` listeners. */
-export function sharesOf(config: BrokerConfig, count: number): ListenerShares {
+export function createSharedListenerLimits(
+  config: BrokerConfig,
+  count: number,
+): SharedListenerLimits {
   const budget = new RequestMemoryPool(config.number('queued.max.request.bytes'), {
     reserveBytes: config.number('socket.request.max.bytes'),
     hasApiReserves: true,
@@ -53,7 +56,7 @@ export async function listen(
   options: Omit<BrokerOptions, 'dir'>,
   config: BrokerConfig,
   dispatcher: Pick<RequestDispatcher, 'dispatch'>,
-  { count, perAddress, budget } = sharesOf(config, 1),
+  { count, perAddress, budget } = createSharedListenerLimits(config, 1),
 ): Promise<Listener> {
   const { connections } = descriptorShares()
   const reserved = options.schemaRegistry ? registryConnections(connections) : 0

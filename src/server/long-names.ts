@@ -32,12 +32,12 @@ export function isLongSubscription(topics: readonly string[]): boolean {
  * Shortens a name that a waiting request keeps in memory. An overlong name stays one character
  * above the limit, so that it matches no name that the broker knows.
  */
-export function keptName(name: string): string {
+export function truncateLongName(name: string): string {
   // The characters are copied, because a V8 slice would keep the whole string alive.
   return isLongName(name) ? Buffer.from(name.slice(0, MAX_NAME_LENGTH + 1)).toString() : name
 }
 
 /** Whether V8 stores the string with two bytes per character. */
-export function isWide(name: string): boolean {
+export function isTwoByteString(name: string): boolean {
   return /[\u0100-\uffff]/.test(name)
 }

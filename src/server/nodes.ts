@@ -45,20 +45,23 @@ export function endpointsOf(
   return nodes.all(advertised).filter(({ nodeId, isFenced }) => !isFenced && leaders.has(nodeId))
 }
 
-const NOBODY: readonly number[] = []
+const NO_REPLICAS: readonly number[] = []
 
 /**
  * The `Nodes` of a broker that runs alone. It leads every partition, except that a partition whose
  * log is offline has no leader.
  */
 export class SingleNode implements Nodes {
-  readonly #isLed: (topic: string, partition: number) => boolean
+  readonly #hasLeader: (topic: string, partition: number) => boolean
   readonly #image: () => MetadataImage
   /** The cached list `[nodeId]`, which is the replica list of every partition. */
-  #own: readonly number[] | undefined
+  #replicas: readonly number[] | undefined
 
-  constructor(isLed: (topic: string, partition: number) => boolean, image: () => MetadataImage) {
-    this.#isLed = isLed
+  constructor(
+    hasLeader: (topic: string, partition: number) => boolean,
+    image: () => MetadataImage,
+  ) {
+    this.#hasLeader = hasLeader
     this.#image = image
   }
 
@@ -81,16 +84,16 @@ export class SingleNode implements Nodes {
     { leaderEpoch }: PartitionImage,
   ): MetadataResponsePartition {
     const { nodeId } = this.#image()
-    const own = (this.#own ??= [nodeId])
-    const isOffline = !this.#isLed(topic, partitionIndex)
+    const own = (this.#replicas ??= [nodeId])
+    const isOffline = !this.#hasLeader(topic, partitionIndex)
     return {
       errorCode: isOffline ? ERROR_CODES.LEADER_NOT_AVAILABLE : ERROR_CODES.NONE,
       partitionIndex,
       leaderId: isOffline ? -1 : nodeId,
       leaderEpoch,
       replicaNodes: own,
-      isrNodes: isOffline ? NOBODY : own,
-      offlineReplicas: isOffline ? own : NOBODY,
+      isrNodes: isOffline ? NO_REPLICAS : own,
+      offlineReplicas: isOffline ? own : NO_REPLICAS,
     }
   }
 }

@@ -2,13 +2,18 @@
  * Binds a broker's listeners before the broker can serve, and queues their requests until it can.
  */
 import type { BrokerOptions } from './broker-options.ts'
-import { type BoundListener, listen, type ListenerShares, sharesOf } from './listen.ts'
+import {
+  type BoundListener,
+  listen,
+  type SharedListenerLimits,
+  createSharedListenerLimits,
+} from './listen.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Endpoint } from './network/listener.ts'
 import type { RequestDispatcher } from './network/request-dispatcher.ts'
 
 /** The options of one listener, and its name in the `listeners` setting. */
-export interface NamedListener extends Pick<
+export interface ListenerSpec extends Pick<
   BrokerOptions,
   'advertised' | 'host' | 'port' | 'sasl' | 'tls'
 > {
@@ -21,7 +26,7 @@ export interface NamedListener extends Pick<
  * {@link serve} is called.
  */
 export interface PendingListener {
-  readonly options: NamedListener
+  readonly options: ListenerSpec
   readonly advertised: Endpoint
   /** Begins to handle requests. */
   readonly serve: (dispatcher: RequestDispatcher) => BoundListener
@@ -32,11 +37,11 @@ type SharedOptions = Pick<BrokerOptions, 'onFailure' | 'onTaskFailure' | 'schema
 
 /** Binds all listeners of a broker, or none. Rejects with the system's error, such as EADDRINUSE. */
 export async function bindListeners(
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   config: BrokerConfig,
   { onFailure, onTaskFailure, schemaRegistry }: SharedOptions,
 ): Promise<readonly PendingListener[]> {
-  const shares = sharesOf(config, listeners.length)
+  const shares = createSharedListenerLimits(config, listeners.length)
   const pending: PendingListener[] = []
   try {
     for (const each of listeners) {
@@ -51,9 +56,9 @@ export async function bindListeners(
 }
 
 export async function openPendingListener(
-  options: NamedListener & SharedOptions,
+  options: ListenerSpec & SharedOptions,
   config: BrokerConfig,
-  shares: ListenerShares,
+  shares: SharedListenerLimits,
 ): Promise<PendingListener> {
   let begin: (dispatcher: RequestDispatcher) => void = () => undefined
   let serving: RequestDispatcher | undefined

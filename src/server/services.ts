@@ -23,15 +23,15 @@ import type { ProducerIdManager } from './replicas/producer-id-manager.ts'
 import { type ClientQuotas, clientQuotas } from './quotas/client-quotas.ts'
 import type { ReplicaManager } from './replicas/replica-manager.ts'
 import type { Authorizer } from './security/authorizer.ts'
-import type { Growth, TopicManager } from './topics/topic-manager.ts'
+import type { AddPartitionsOptions, TopicManager } from './topics/topic-manager.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
 import type { WriteMarkers } from './transactions/markers.ts'
 import {
-  type CoordinatorQuestion,
+  type CoordinatorQuery,
   askOwnCoordinator,
   TransactionVerification,
 } from './transactions/verification.ts'
-import type { NamedListener } from './pending-listener.ts'
+import type { ListenerSpec } from './pending-listener.ts'
 import { withPromptTimers } from './scheduling/test-clock.ts'
 
 /** The parts of the broker that handlers use. */
@@ -83,9 +83,13 @@ export interface BrokerServices {
  * Creates topics, adds partitions and deletes topics. `TopicManager` implements this for a single
  * node.
  */
-export interface TopicChanges extends Pick<TopicManager, 'collision'> {
+export interface TopicAdministration extends Pick<TopicManager, 'collision'> {
   createInSteps(topic: NewTopic): Steps<TopicImage | undefined>
-  addPartitionsInSteps(topic: TopicImage, partitionCount: number, how?: Growth): Steps<boolean>
+  addPartitionsInSteps(
+    topic: TopicImage,
+    partitionCount: number,
+    how?: AddPartitionsOptions,
+  ): Steps<boolean>
   deleteInSteps(topic: TopicImage): Steps<boolean>
 }
 
@@ -99,8 +103,8 @@ export interface AdminServices extends Pick<
 > {
   /** @internal */
   readonly mirrored?: MirroredContent | undefined
-  readonly logs: Pick<BrokerLogs, 'syncRoot'>
-  readonly topics: TopicChanges
+  readonly logs: Pick<BrokerLogs, 'syncLogDir'>
+  readonly topics: TopicAdministration
   /** Returns the brokers that can hold replicas. If it is absent, this node is the only broker. */
   readonly brokerIds?: () => readonly number[]
 }
@@ -110,7 +114,7 @@ export function brokerIdsOf({ brokerIds, metadata }: AdminServices): readonly nu
 }
 
 /** The services that differ between a single node and a broker of a cluster. */
-export interface OwnServices extends Pick<
+export interface ModeSpecificServices extends Pick<
   BrokerServices,
   | 'authorizer'
   | 'config'
@@ -126,7 +130,7 @@ export interface OwnServices extends Pick<
   /** @internal */
   readonly mirrored?: MirroredContent | undefined
   /** The listeners that clients use. */
-  readonly listeners: readonly NamedListener[]
+  readonly listeners: readonly ListenerSpec[]
   /**
    * Sends transaction markers to the leaders on other brokers. It is absent on a single node, which
    * writes all markers itself.
@@ -136,7 +140,7 @@ export interface OwnServices extends Pick<
    * Makes the function that asks the right coordinator to verify a transaction. It is absent on a
    * single node, which always asks its own coordinator.
    */
-  readonly coordinatorOf?: (own: TransactionCoordinator) => CoordinatorQuestion
+  readonly coordinatorOf?: (own: TransactionCoordinator) => CoordinatorQuery
 }
 
 /**
@@ -145,7 +149,7 @@ export interface OwnServices extends Pick<
  */
 export function createServices(
   options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
-  { listeners, writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: OwnServices,
+  { listeners, writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: ModeSpecificServices,
 ): BrokerServices {
   const { config, logs, metadata, producerIds, replicas } = own
   const clock = options.clock && withPromptTimers(options.clock)

@@ -6,7 +6,7 @@ import { isDataError } from '../base/machine-failure.ts'
  * is added to `errors` and undefined is returned, so that the caller can continue with other work.
  * Any other error is rethrown.
  */
-export function attempt<T>(errors: KafkatsError[], work: () => T): T | undefined {
+export function collectDataError<T>(errors: KafkatsError[], work: () => T): T | undefined {
   try {
     return work()
   } catch (error) {

@@ -8,11 +8,11 @@ import type { KafkatsError } from '../base/errors.ts'
 import type { Advice } from '../base/hint-parts.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import {
-  dataRootOf,
+  logDirOf,
   diskFileSystem,
   hasStaleLock,
   isFolder,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../storage/index.ts'
 import { bestEffort } from '../base/machine-failure.ts'
 import { devNull } from 'node:os'
@@ -23,7 +23,7 @@ import {
   type HintPlace,
   hintText,
   kafkats,
-  partsOf,
+  hintPartsOf,
 } from '../base/text/advice.ts'
 
 /** The hint for a partition directory that is lost. */
@@ -46,7 +46,7 @@ export const EXPIRY_HINT =
 /** The facts that the caller adds for wording a hint, beyond the file of the error or finding. */
 export interface HintContext extends Omit<HintPlace, 'dir'> {
   /** Converts a directory to its display path, which is the path as the user gave it. */
-  readonly shownDir?: (dir: string) => string
+  readonly displayDir?: (dir: string) => string
 }
 
 export interface ErrorContext extends HintContext {
@@ -66,11 +66,11 @@ export interface ErrorContext extends HintContext {
 export function hintFor(file: string | undefined, hint: Advice, context: HintContext = {}): string {
   if (file === undefined) return hint.hint
   const dir = (): string => {
-    const isOwn = parsePartitionFolder(basename(file)) !== undefined || isDirectory(file)
+    const isOwn = parsePartitionDir(basename(file)) !== undefined || isDirectory(file)
     const found = isOwn ? file : dirname(file)
-    return context.shownDir?.(found) ?? found
+    return context.displayDir?.(found) ?? found
   }
-  return hintText(partsOf(hint), { ...context, dir, hasStaleLock: isBelowStaleLock })
+  return hintText(hintPartsOf(hint), { ...context, dir, hasStaleLock: isBelowStaleLock })
 }
 
 /**
@@ -104,7 +104,7 @@ export const repairCommand: RepairCommandText = (name, dir, ...flags) => {
 
 function isBelowStaleLock(dir: string): boolean {
   const fs = diskFileSystem
-  return bestEffort(() => hasStaleLock(fs, dataRootOf(fs, dir) ?? dir)) === true
+  return bestEffort(() => hasStaleLock(fs, logDirOf(fs, dir) ?? dir)) === true
 }
 
 /** Checks the disk, because a copy of a partition directory may have any name. */

@@ -94,7 +94,7 @@ export function besideWorkers(options: WalkOptions, ahead: TaskList<unknown>): W
 }
 
 /** Runs a walk to its end synchronously, and returns its result. */
-export function resultOf<T>(
+export function walkToEndSync<T>(
   walk: Generator<number, T, void>,
   onProgress?: (doneBytes: number) => void,
 ): T {

@@ -9,7 +9,7 @@ import { recover } from '../../src/operations/library/recover.ts'
 import { replaceFile } from '../../src/storage/files/file-operations.ts'
 import { diskFileSystem, tryPosixLock } from '../../src/storage/index.ts'
 import { busyBroker, PARTITION } from '../support/folders/busy-broker.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -48,7 +48,7 @@ test('a handle stays open until the promise of its work has settled', async () =
 test.each([[['closeSync']], [['writeSync', 'closeSync']]] as const)(
   'a file is not replaced if %j fail',
   (names) => {
-    const path = join(temporaryFolder(), 'checkpoint')
+    const path = join(temporaryDir(), 'checkpoint')
     for (const name of names) failAfter(name)
     expect(() => replaceFile(diskFileSystem, path, Buffer.from('0\n'))).toThrow(StorageIoError)
     expect(fs.existsSync(path)).toBe(false)

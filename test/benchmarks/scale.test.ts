@@ -130,8 +130,8 @@ describe('what was recorded', () => {
 
   test('the plots show it', () => {
     const plots = recorded === undefined ? {} : scalePlots(recorded)
-    const folder = join(ROOT, 'docs/scale')
-    const files = existsSync(folder) ? readdirSync(folder) : []
+    const dir = join(ROOT, 'docs/scale')
+    const files = existsSync(dir) ? readdirSync(dir) : []
     expect(files.sort()).toEqual(Object.keys(plots).sort())
     for (const [name, svg] of Object.entries(plots)) expect(read(`docs/scale/${name}`)).toBe(svg)
   })

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { CrashedFolder, cpuSecondsOf, memoryOf } from '../../benchmarks/serve/brokers.ts'
+import { CrashedDir, cpuSecondsOf, memoryOf } from '../../benchmarks/serve/brokers.ts'
 import {
   compareServe,
   halfLoadOf,
@@ -11,7 +11,7 @@ import {
 } from '../../benchmarks/serve/results.ts'
 import { renderServePage, renderServeText } from '../../benchmarks/serve/tables.ts'
 import { parseConsumer, parseProducer, parseTransactions } from '../../benchmarks/serve/tools.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -88,10 +88,10 @@ describe('comparison', () => {
 })
 
 describe('a directory after a crash', () => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
 
   test('is recreated each time, and keeps its records', () => {
-    const root = join(folder, 'data')
+    const root = join(dir, 'data')
     const path = (name: string): string => join(root, name)
     mkdirSync(path('data-0'), { recursive: true })
     mkdirSync(path('__cluster_metadata-0'))
@@ -99,7 +99,7 @@ describe('a directory after a crash', () => {
     writeFileSync(path('data-0/00.index'), 'index')
     writeFileSync(path('__cluster_metadata-0/00.log'), 'metadata')
     writeFileSync(path('checkpoint'), '0')
-    const crashed = new CrashedFolder(root)
+    const crashed = new CrashedDir(root)
     for (let round = 0; round < 2; round++) {
       writeFileSync(path('data-0/00.index'), 'recovered')
       writeFileSync(path('data-0/leader-epoch'), 'new')

@@ -14,8 +14,8 @@ import { randomNumbers } from '../../src/operations/bench/workload.ts'
 
 const rounds = Number(process.argv[2] ?? 28)
 const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000)
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-exactly-once-'))
-const dir = join(folder, 'root')
+const directory = mkdtempSync(join(tmpdir(), 'kafkats-exactly-once-'))
+const dir = join(directory, 'root')
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 const began = performance.now()
 console.log(`exactly-once campaign: ${rounds} rounds, SEED=${seed}, ${dir}`)
@@ -25,7 +25,7 @@ const { records, kills } = await ExactlyOnceCampaign.run({
   random: randomNumbers(seed),
   tell: (line) => console.log(line),
 })
-rmSync(folder, { recursive: true })
+rmSync(directory, { recursive: true })
 const killed = Array.from(kills, ([name, count]) => `${name} ${count}`)
 const minutes = ((performance.now() - began) / 60_000).toFixed(1)
 console.log(

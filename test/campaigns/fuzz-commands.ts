@@ -17,11 +17,11 @@ import { fileURLToPath } from 'node:url'
 import { devBundle } from '../../scripts/dev-bundle.js'
 import { lookingLines } from '../support/command-lines.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
-import { reportedRoots } from '../support/folders/faults-over.ts'
+import { reportedLogDirs } from '../support/folders/faults-over.ts'
 import { HOSTILE, makeHostile } from '../support/folders/hostile.ts'
 import { makeNeighbour } from '../support/folders/neighbours.ts'
 
-const FOLDERS = Number(process.argv[2] ?? 100)
+const DIRS = Number(process.argv[2] ?? 100)
 const SEED = Number(process.argv[3] ?? 1)
 const MAX_KIB = 256 * 1024
 const MAX_TIMES = 20
@@ -37,9 +37,9 @@ const SOURCES = [
 ]
 const INTACT = join(FIXTURES, 'broker-4.1.0/keyed-0')
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-fuzz-commands-'))
-const hook = join(folder, 'usage.cjs')
-const usage = join(folder, 'usage.json')
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-fuzz-commands-'))
+const hook = join(dir, 'usage.cjs')
+const usage = join(dir, 'usage.json')
 writeFileSync(
   hook,
   `process.on('exit', () => require('fs').writeFileSync(${JSON.stringify(usage)}, JSON.stringify(process.resourceUsage())))`,
@@ -70,11 +70,11 @@ function run(line: readonly string[]): Run {
 }
 
 /** Each of {@link SOURCES} alone in a log directory. */
-function otherRoots(): string[] {
+function otherLogDirs(): string[] {
   return SOURCES.map((source, i) => {
-    const root = join(folder, 'others', String(i))
-    cpSync(join(FIXTURES, source), join(root, basename(source)), { recursive: true })
-    return root
+    const logDir = join(dir, 'others', String(i))
+    cpSync(join(FIXTURES, source), join(logDir, basename(source)), { recursive: true })
+    return logDir
   })
 }
 
@@ -85,20 +85,20 @@ try {
   const usual = lookingLines(INTACT, INTACT).map((line) => run(line).cpuMs)
   const random = seededRandom(SEED)
   const hostile = Object.entries(HOSTILE)
-  const root = join(folder, 'root')
-  const sources = [...reportedRoots(join(folder, 'cases')), ...otherRoots()]
-  for (let i = 0; i < FOLDERS; i++) {
-    rmSync(root, { recursive: true, force: true })
+  const logDir = join(dir, 'root')
+  const sources = [...reportedLogDirs(join(dir, 'cases')), ...otherLogDirs()]
+  for (let i = 0; i < DIRS; i++) {
+    rmSync(logDir, { recursive: true, force: true })
     const isHostile = i % 2 === 0 && i / 2 < hostile.length
     const [name, make] = (isHostile ? hostile[(SEED + i / 2) % hostile.length] : undefined) ?? []
     let what = name ?? ''
-    if (make !== undefined) makeHostile(join(root, 'orders-0'), make())
+    if (make !== undefined) makeHostile(join(logDir, 'orders-0'), make())
     else {
-      cpSync(sources[Math.floor(random() * sources.length)] ?? '', root, { recursive: true })
-      what = `random ${i} (${makeNeighbour(root, random).join('; ')})`
+      cpSync(sources[Math.floor(random() * sources.length)] ?? '', logDir, { recursive: true })
+      what = `random ${i} (${makeNeighbour(logDir, random).join('; ')})`
     }
-    const partitions = readdirSync(root).filter((each) => /-\d+$/.test(each))
-    const dir = join(root, partitions[Math.floor(random() * partitions.length)] ?? '')
+    const partitions = readdirSync(logDir).filter((each) => /-\d+$/.test(each))
+    const dir = join(logDir, partitions[Math.floor(random() * partitions.length)] ?? '')
     for (const [at, line] of lookingLines(dir, INTACT).entries()) {
       const { cpuMs, maxKib, fault } = run(line)
       runs++
@@ -115,9 +115,9 @@ try {
     }
   }
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }
 console.log(
-  `seed ${SEED}: ${FOLDERS} directories, ${runs} runs, ${reported} reported; at most ${Math.round(most.kib / 1024)} MB and ${most.times.toFixed(1)} times the usual CPU time`,
+  `seed ${SEED}: ${DIRS} directories, ${runs} runs, ${reported} reported; at most ${Math.round(most.kib / 1024)} MB and ${most.times.toFixed(1)} times the usual CPU time`,
 )
 if (reported > 0) process.exitCode = 1

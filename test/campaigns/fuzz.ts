@@ -24,7 +24,7 @@ import { setImmediate as turnOfTheLoop } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { crc32c } from '../../src/base/bytes/checksum.ts'
 import { KafkatsError } from '../../src/base/errors.ts'
-import { verify } from '../../src/operations/verify/run.ts'
+import { verifyPaths } from '../../src/operations/verify/run.ts'
 import type { Batch } from '../../src/records/batch.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import * as layout from '../../src/records/layout.ts'
@@ -77,10 +77,10 @@ const partitions = [
   'legacy/v1-snappy-0',
 ]
 
-const root = mkdtempSync(join(tmpdir(), 'kafkats-fuzz-'))
-const inside = join(root, 'inside')
+const logDir = mkdtempSync(join(tmpdir(), 'kafkats-fuzz-'))
+const inside = join(logDir, 'inside')
 mkdirSync(inside)
-writeFileSync(join(root, 'secret'), 'nobody may look at this')
+writeFileSync(join(logDir, 'secret'), 'nobody may look at this')
 
 /** Collected and not thrown, because a reader may catch an error and go on. */
 const strayCalls: string[] = []
@@ -95,7 +95,7 @@ const guarded: FileSystem = new Proxy(diskFileSystem, {
         if (typeof arg !== 'string' || !arg.includes(sep)) continue
         const path = resolve(arg)
         const isParent = name === 'stat' || name === 'exists' || name === 'list'
-        if (!path.startsWith(inside) && !(isParent && path === root)) {
+        if (!path.startsWith(inside) && !(isParent && path === logDir)) {
           strayCalls.push(`${name} touched ${path}`)
         }
       }
@@ -229,7 +229,7 @@ function mutate(name: string, original: Buffer): Buffer {
 }
 
 /** A copy of a partition, in which up to three files are mutated, missing, or links that lead outside. */
-function mutateFolder(): string {
+function mutateDir(): string {
   const dir = join(inside, 'fuzzed-0')
   const source = join(fixtures, oneOf(partitions))
   rmSync(dir, { recursive: true, force: true })
@@ -241,7 +241,7 @@ function mutateFolder(): string {
     const path = join(dir, name)
     rmSync(path, { force: true })
     const kind = pick(20)
-    if (kind === 0) symlinkSync(oneOf([join(root, 'secret'), '../../secret']), path)
+    if (kind === 0) symlinkSync(oneOf([join(logDir, 'secret'), '../../secret']), path)
     else if (kind > 2) writeFileSync(path, mutate(name, readFileSync(join(source, name))))
   }
   return dir
@@ -301,19 +301,19 @@ for (let i = 0; i < count; i++) {
   // Buffers of native codecs are given back by the event loop.
   if (i % 50 === 0) await turnOfTheLoop()
   if (i % 20 === 0) {
-    const dir = mutateFolder()
+    const dir = mutateDir()
     survive('open', i, () => openAndRead(dir))
   } else if (i % 20 === 1) {
-    const dir = mutateFolder()
+    const dir = mutateDir()
     const options = { fileSystem: guarded, deep: true, onFinding: () => {} }
-    survive('verify', i, () => Array.from(verify([dir], options)))
+    survive('verify', i, () => Array.from(verifyPaths([dir], options)))
   } else {
     const { name, bytes, decode } = oneOf(corpus)
     const mutated = mutate(name, bytes)
     survive(name.replace(/^\d+/, ''), i, () => decode(mutated))
   }
 }
-rmSync(root, { recursive: true })
+rmSync(logDir, { recursive: true })
 for (const [kind, { inputs, refused }] of tally) {
   console.log(`${kind}: ${inputs} inputs, ${refused} refused`)
 }

@@ -100,8 +100,8 @@ function check(dir: string, acknowledged: bigint): { logEndOffset: bigint; repai
 }
 
 async function campaign(kills: number, seed: number): Promise<void> {
-  const root = mkdtempSync(join(tmpdir(), 'kafkats-kill-'))
-  const dir = join(root, 'killed-0')
+  const logDir = mkdtempSync(join(tmpdir(), 'kafkats-kill-'))
+  const dir = join(logDir, 'killed-0')
   let state = seed >>> 0
   const random = (): number => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -127,7 +127,7 @@ async function campaign(kills: number, seed: number): Promise<void> {
       })
     }
   }
-  rmSync(root, { recursive: true, force: true })
+  rmSync(logDir, { recursive: true, force: true })
   console.log(
     `nothing was lost: ${kills} kills, ${acknowledged} records at the end; ${beyond} times more was found than acknowledged, ${repaired} times the log was repaired`,
   )

@@ -79,13 +79,13 @@ const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const minutes = Number(process.argv[2] ?? 5)
 console.log(`SEED=${seed}, ${minutes} minutes`)
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-campaign-'))
-const root = join(folder, 'mirror')
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-campaign-'))
+const logDir = join(dir, 'mirror')
 const said: string[] = []
 
 /** Runs `kafkats mirror` on the directory. */
 function startMirror(bootstrap: string, ...flags: readonly string[]): ChildProcess {
-  const argv = [KAFKATS, 'mirror', root, '--keep=0', '--bootstrap-server', bootstrap, ...flags]
+  const argv = [KAFKATS, 'mirror', logDir, '--keep=0', '--bootstrap-server', bootstrap, ...flags]
   const child = spawn(process.execPath, argv, { stdio: ['ignore', 'ignore', 'pipe'] })
   child.stderr.setEncoding('utf8').on('data', (text: string) => said.push(text))
   return child
@@ -96,7 +96,7 @@ async function ended(child: ChildProcess): Promise<number | null> {
   return child.exitCode
 }
 
-const cluster = await KafkaCluster.start(folder)
+const cluster = await KafkaCluster.start(dir)
 const clients = await KafkaOracle.start('KafkaClients')
 const counts: Record<string, number> = {}
 const problems: string[] = []
@@ -198,7 +198,7 @@ try {
   for (const [topic] of TOPICS) {
     const leader = (await client.leadersOf(topic)).partitions[0]?.leader ?? -1
     const name = `${topic}-0`
-    const found = logDifference(join(root, name), join(cluster.broker(leader).root, name))
+    const found = logDifference(join(logDir, name), join(cluster.broker(leader).root, name))
     if (found !== undefined) problems.push(`${name} differs from its leader ${leader}: ${found}`)
   }
   await client.close()
@@ -214,8 +214,8 @@ try {
   mirror?.kill('SIGKILL')
   await clients.close()
   await cluster.kill()
-  if (problems.length === 0) rmSync(folder, { recursive: true, force: true })
+  if (problems.length === 0) rmSync(dir, { recursive: true, force: true })
 }
 for (const problem of problems) console.log(`PROBLEM ${problem}`)
-console.log(problems.length === 0 ? 'the mirror has what the leaders have' : `see ${folder}`)
+console.log(problems.length === 0 ? 'the mirror has what the leaders have' : `see ${dir}`)
 process.exitCode = problems.length === 0 ? 0 : 1

@@ -16,38 +16,38 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { seededRandom } from '../support/fault-file-system.ts'
-import { faultsOver, reportedRoots, rootsIn } from '../support/folders/faults-over.ts'
+import { faultsOver, reportedLogDirs, rootsIn } from '../support/folders/faults-over.ts'
 import { makeNeighbour } from '../support/folders/neighbours.ts'
 
-const FOLDERS = Number(process.argv[2] ?? 1000)
+const DIRS = Number(process.argv[2] ?? 1000)
 const SEED = Number(process.env['SEED'] ?? 1)
 const ONLY = process.env['ONLY'] === undefined ? undefined : Number(process.env['ONLY'])
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-neighbours-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-neighbours-'))
 let reported = 0
 
-const numbers = ONLY === undefined ? Array.from({ length: FOLDERS }, (_, i) => i) : [ONLY]
+const numbers = ONLY === undefined ? Array.from({ length: DIRS }, (_, i) => i) : [ONLY]
 try {
   const sources = [
-    ...reportedRoots(join(folder, 'cases')),
+    ...reportedLogDirs(join(dir, 'cases')),
     ...process.argv.slice(3).flatMap(rootsIn),
   ]
   for (const n of numbers) {
     const random = seededRandom(SEED * 1_000_003 + n)
     const source = sources[Math.floor(random() * sources.length)] ?? ''
-    const root = join(folder, String(n), 'root')
-    cpSync(source, root, { recursive: true })
-    const changes = makeNeighbour(root, random)
-    const faults = await faultsOver(root, random)
-    if (ONLY === undefined) rmSync(dirname(root), { recursive: true, force: true })
+    const logDir = join(dir, String(n), 'root')
+    cpSync(source, logDir, { recursive: true })
+    const changes = makeNeighbour(logDir, random)
+    const faults = await faultsOver(logDir, random)
+    if (ONLY === undefined) rmSync(dirname(logDir), { recursive: true, force: true })
     if (faults.length === 0) continue
     reported++
-    console.log(`${n}: ${source.slice(folder.length + 1)}\n  ${changes.join('\n  ')}`)
+    console.log(`${n}: ${source.slice(dir.length + 1)}\n  ${changes.join('\n  ')}`)
     for (const fault of faults) console.log(`  -> ${fault}`)
   }
 } finally {
-  if (ONLY === undefined) rmSync(folder, { recursive: true, force: true })
-  else console.log(`kept: ${folder}`)
+  if (ONLY === undefined) rmSync(dir, { recursive: true, force: true })
+  else console.log(`kept: ${dir}`)
 }
 console.log(`neighbour campaign: SEED=${SEED}, ${numbers.length} directories, ${reported} reported`)
 if (reported > 0) process.exitCode = 1

@@ -26,9 +26,9 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Engine } from '../interop/engine/differential/engine.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
 import { KafkaOracle, type OracleAnswer, type OracleCommand } from '../support/kafka/oracle.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 
-const FOLDERS = Number(process.argv[2] ?? 20_000)
+const DIRS = Number(process.argv[2] ?? 20_000)
 const SEED = Number(process.env['SEED'] ?? 1)
 const ONLY = process.env['ONLY'] === undefined ? undefined : Number(process.env['ONLY'])
 const MINUTES = Number(process.env['MINUTES'] ?? Infinity)
@@ -279,12 +279,17 @@ interface Tally {
   readonly differences: string[]
 }
 
-async function compare(n: number, root: string, oracle: KafkaOracle, tally: Tally): Promise<void> {
+async function compare(
+  n: number,
+  logDir: string,
+  oracle: KafkaOracle,
+  tally: Tally,
+): Promise<void> {
   const dice = new Dice(SEED * 1_000_003 + n)
   const base = BASES[dice.below(BASES.length)]
   if (base === undefined) return
   const name = basename(base.folder)
-  const [ours, theirs] = [join(root, 'kafkats', name), join(root, 'kafka', name)]
+  const [ours, theirs] = [join(logDir, 'kafkats', name), join(logDir, 'kafka', name)]
   cpSync(base.folder, ours, { recursive: true, preserveTimestamps: true })
   const harms = Array.from({ length: dice.one(1, 1, 2, 3) }, () => harm(ours, dice))
   cpSync(ours, theirs, { recursive: true, preserveTimestamps: true })
@@ -364,7 +369,7 @@ async function compare(n: number, root: string, oracle: KafkaOracle, tally: Tall
       return
     }
     if (!(await ask({ cmd: 'close' })) || tally.differences.length > known) return
-    const [mine, kafka] = [folderBytes(ours), folderBytes(theirs)]
+    const [mine, kafka] = [dirBytes(ours), dirBytes(theirs)]
     delete mine['.lock']
     const names = new Set([...Object.keys(mine), ...Object.keys(kafka)])
     const others = [...names].filter((file) => mine[file] !== kafka[file]).sort()
@@ -397,18 +402,18 @@ const tally: Tally = {
 const oracle = await KafkaOracle.start()
 const parent = process.env['DIR'] ?? tmpdir()
 const began = Date.now()
-const numbers = ONLY === undefined ? Array.from({ length: FOLDERS }, (_, i) => i) : [ONLY]
+const numbers = ONLY === undefined ? Array.from({ length: DIRS }, (_, i) => i) : [ONLY]
 let done = 0
 for (const n of numbers) {
   if (Date.now() - began > MINUTES * 60_000) break
   done++
-  const root = mkdtempSync(join(parent, 'kafkats-openings-'))
+  const logDir = mkdtempSync(join(parent, 'kafkats-openings-'))
   const known = tally.differences.length
   try {
-    await compare(n, root, oracle, tally)
+    await compare(n, logDir, oracle, tally)
   } finally {
-    if (ONLY === undefined) rmSync(root, { recursive: true, force: true })
-    else console.log(`kept: ${root}`)
+    if (ONLY === undefined) rmSync(logDir, { recursive: true, force: true })
+    else console.log(`kept: ${logDir}`)
   }
   for (const difference of tally.differences.slice(known)) {
     if (tally.differences.length <= MAX_SHOWN) console.log(difference)

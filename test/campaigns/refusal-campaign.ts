@@ -15,7 +15,7 @@ import { HARMS } from '../support/folders/unservable.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
 const given = process.argv.slice(2)
-const roots =
+const logDirs =
   given.length > 0
     ? given
     : [
@@ -25,26 +25,23 @@ const roots =
         ...readdirSync(join(FIXTURES, 'releases')).map((name) => `releases/${name}`),
       ]
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-refusals-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-refusals-'))
 let refusals = 0
 let failures = 0
 try {
-  for (const root of roots) {
-    const { touched, refused, worked } = await refusalsOf(
-      join(FIXTURES, root),
-      join(folder, 'root'),
-    )
+  for (const logDir of logDirs) {
+    const { touched, refused, worked } = await refusalsOf(join(FIXTURES, logDir), join(dir, 'root'))
     refusals += refused
     failures += touched.length
-    console.log(`${root}: ${refused} refused, ${worked} worked, ${touched.length} touched`)
+    console.log(`${logDir}: ${refused} refused, ${worked} worked, ${touched.length} touched`)
     for (const { harm, command, why, changed } of touched) {
       console.log(`  ${command} on ${harm} changed ${changed.join(', ')}\n    ${why.trim()}`)
     }
   }
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(dir, { recursive: true, force: true })
 }
 console.log(
-  `${HARMS.length} ways, ${roots.length} roots, ${refusals} refusals, ${failures} touched`,
+  `${HARMS.length} ways, ${logDirs.length} roots, ${refusals} refusals, ${failures} touched`,
 )
 if (failures > 0) process.exitCode = 1

@@ -64,13 +64,13 @@ const minutes = Number(process.argv[2] ?? 30)
 const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000)
 const random = randomNumbers(seed)
 const below = (count: number): number => Math.floor(random() * count)
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-soak-'))
-const dir = join(folder, 'data')
+const directory = mkdtempSync(join(tmpdir(), 'kafkats-soak-'))
+const dir = join(directory, 'data')
 const program = join(devBundle(), 'bin/run.js')
 const address = `127.0.0.1:${await freePort()}`
 const counts = new Map<string, number>()
 const count = (what: string, by = 1): void => void counts.set(what, (counts.get(what) ?? 0) + by)
-console.log(`soak of ${minutes} minutes, SEED=${seed}, ${folder}`)
+console.log(`soak of ${minutes} minutes, SEED=${seed}, ${directory}`)
 
 const broker = spawn(
   process.execPath,
@@ -284,5 +284,5 @@ for (const what of hasSettled ? (['anonymousMb', 'descriptors'] as const) : []) 
 }
 console.log(show(counts))
 for (const problem of problems) console.log(`PROBLEM ${problem}`)
-if (problems.length === 0) rmSync(folder, { recursive: true })
+if (problems.length === 0) rmSync(directory, { recursive: true })
 process.exit(problems.length === 0 ? 0 : 1)

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '../support/fault-file-system.ts'
 import { makeNeighbour } from '../support/folders/neighbours.ts'
-import { makeRoot } from '../support/kafka/broker-states.ts'
+import { makeLogDir } from '../support/kafka/broker-states.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { nodeSettings } from '../support/kafka/node-settings.ts'
 import { verified } from '../support/verified.ts'
@@ -21,7 +21,7 @@ const SEED = Number(process.env['SEED'] ?? 1)
 const ONLY = process.env['ONLY'] === undefined ? undefined : Number(process.env['ONLY'])
 const START_MS = 30_000
 
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-starts-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-starts-'))
 const brokers = await KafkaOracle.start('BrokerStarts')
 const tally = { started: 0, refused: 0, late: 0, reported: 0 }
 
@@ -29,16 +29,16 @@ const numbers = ONLY === undefined ? Array.from({ length: ROOTS }, (_, i) => i) 
 try {
   for (const n of numbers) {
     const random = seededRandom(SEED * 1_000_003 + n)
-    const root = join(folder, String(n), 'data')
-    makeRoot(root)
-    if (random() < 0.5) rmSync(join(root, '.kafka_cleanshutdown'))
-    const changes = makeNeighbour(root, random)
-    if (ONLY !== undefined) cpSync(root, `${root}-before`, { recursive: true })
-    const fatal = verified([root]).findings.filter(({ severity }) => severity === 'fatal')
-    const props = await nodeSettings([root])
+    const logDir = join(dir, String(n), 'data')
+    makeLogDir(logDir)
+    if (random() < 0.5) rmSync(join(logDir, '.kafka_cleanshutdown'))
+    const changes = makeNeighbour(logDir, random)
+    if (ONLY !== undefined) cpSync(logDir, `${logDir}-before`, { recursive: true })
+    const fatal = verified([logDir]).findings.filter(({ severity }) => severity === 'fatal')
+    const props = await nodeSettings([logDir])
     const answer = await brokers.ask({ cmd: 'start', props, timeoutMs: START_MS })
     const starts = answer['started'] === true
-    if (ONLY === undefined) rmSync(join(folder, String(n)), { recursive: true, force: true })
+    if (ONLY === undefined) rmSync(join(dir, String(n)), { recursive: true, force: true })
     if (!starts && String(answer['reason']).startsWith('it has not started in time')) {
       tally.late++
       continue
@@ -53,8 +53,8 @@ try {
   }
 } finally {
   await brokers.close()
-  if (ONLY === undefined) rmSync(folder, { recursive: true, force: true })
-  else console.log(`kept: ${folder}`)
+  if (ONLY === undefined) rmSync(dir, { recursive: true, force: true })
+  else console.log(`kept: ${dir}`)
 }
 const { started, refused, late, reported } = tally
 console.log(

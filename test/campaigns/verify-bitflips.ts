@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
-  FlippedFolder,
+  FlippedDir,
   unknowable,
   UNKNOWABLE_REASONS,
   type BitFlip,
@@ -19,8 +19,8 @@ import {
 const [countText = '2000', seedText, partition = 'broker-4.1.0/payments-0'] = process.argv.slice(2)
 const seed = seedText === undefined ? Date.now() % 2 ** 31 : Number(seedText)
 const fixtures = fileURLToPath(new URL('../../fixtures', import.meta.url))
-const folder = new FlippedFolder(join(fixtures, partition))
-const { bits } = folder
+const dir = new FlippedDir(join(fixtures, partition))
+const { bits } = dir
 const isAll = countText === 'all'
 const count = isAll ? bits : Number(countText)
 
@@ -41,16 +41,16 @@ const random = picks()
 console.log(`${count} of ${bits} bits of ${partition}, seed ${seed}`)
 for (let i = 0; i < count; i++) {
   const flip = isAll
-    ? folder.flipAt(i)
+    ? dir.flipAt(i)
     : i % 2 === 0
-      ? folder.flipAt(random.next().value % bits)
-      : folder.pick([
+      ? dir.flipAt(random.next().value % bits)
+      : dir.pick([
           random.next().value,
           random.next().value,
           random.next().value,
           random.next().value,
         ])
-  const found = folder.findings(flip)
+  const found = dir.findings(flip)
   const reason = unknowable(flip)
   if (found.length === 0 && reason !== undefined) {
     inPrinciple.set(reason, (inPrinciple.get(reason) ?? 0) + 1)

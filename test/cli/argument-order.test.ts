@@ -5,9 +5,9 @@ import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
 import { commandClasses } from '../support/command-classes.ts'
-import { inFolder } from '../support/folders/current.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { inDir } from '../support/folders/current.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -54,17 +54,17 @@ test.each(WITH_SEVERAL)('%s gets the same arguments wherever a flag stands', asy
 })
 
 test('copy fills a destination that is named like the topic, and leaves its source', () =>
-  inFolder(temporaryFolder(), async () => {
+  inDir(temporaryDir(), async () => {
     await succeeds(Append, 'backup/orders-0', '--value=saved')
     await succeeds(Append, 'orders/audit-0', '--value=other')
-    const before = folderState('backup')
+    const before = dirState('backup')
     await succeeds(Copy, '-t', 'orders', '--partitions=1', 'backup', 'orders')
-    expect(folderState('backup')).toEqual(before)
+    expect(dirState('backup')).toEqual(before)
     expect(await succeeds(Read, 'orders/orders-0', '--template=%s')).toBe('saved')
   }))
 
 test('append takes its files as they were typed, also one that is the key or is repeated', () =>
-  inFolder(temporaryFolder(), async () => {
+  inDir(temporaryDir(), async () => {
     for (const name of ['a', 'b']) writeFileSync(name, name)
     await succeeds(Append, '--key', 'b', '--input', 'whole', 't-0', 'a', 'b', 'a')
     expect(await succeeds(Read, 't-0', '--template=%s')).toBe('aba')

@@ -2,10 +2,10 @@ import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { cmdArguments, findBatchFile } from '../../src/cli/batch-file.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 test('a batch file is found on the PATH, unless a program comes first', () => {
-  const [first, second] = [temporaryFolder(), temporaryFolder()]
+  const [first, second] = [temporaryDir(), temporaryDir()]
   for (const name of ['npm', 'npm.cmd', 'java.exe']) writeFileSync(join(first, name), '')
   for (const name of ['java.cmd', 'mvn.bat']) writeFileSync(join(second, name), '')
   vi.stubEnv('PATH', `${first}${delimiter}"${second}"`)

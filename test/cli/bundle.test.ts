@@ -11,7 +11,7 @@ import { SBOM, writeSbom } from '../../scripts/bundle-sbom.ts'
 import DumpIndex from '../../src/commands/dump-index.ts'
 import Segments from '../../src/commands/segments.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PARTITION = join(ROOT, 'fixtures/broker-4.1.0/orders-none-0')
@@ -31,16 +31,16 @@ process.on('exit', () => {
 })`
 
 /** An installed kafkats with its bundle, and a manifest of just what is asked for here. */
-let folder: string
+let dir: string
 let metafile: Metafile
 
 beforeAll(async () => {
-  folder = temporaryFolder()
-  cpSync(join(ROOT, 'bin'), join(folder, 'bin'), { recursive: true })
-  cpSync(join(ROOT, 'package.json'), join(folder, 'package.json'))
-  for (const name of ['node_modules', 'packages']) symlinkSync(join(ROOT, name), join(folder, name))
-  writeFileSync(join(folder, 'watcher.mjs'), WATCHER)
-  metafile = await bundle(folder)
+  dir = temporaryDir()
+  cpSync(join(ROOT, 'bin'), join(dir, 'bin'), { recursive: true })
+  cpSync(join(ROOT, 'package.json'), join(dir, 'package.json'))
+  for (const name of ['node_modules', 'packages']) symlinkSync(join(ROOT, name), join(dir, name))
+  writeFileSync(join(dir, 'watcher.mjs'), WATCHER)
+  metafile = await bundle(dir)
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
     version: string
   }
@@ -53,18 +53,18 @@ beforeAll(async () => {
     ]
   })
   writeFileSync(
-    join(folder, 'oclif.manifest.json'),
+    join(dir, 'oclif.manifest.json'),
     JSON.stringify({ version, commands: Object.fromEntries(commands) as object }),
   )
 })
 
-function run(argv: readonly string[], at = folder) {
+function run(argv: readonly string[], at = dir) {
   const { stdout, stderr, status } = spawnSync(
     process.execPath,
-    ['--import', pathToFileURL(join(folder, 'watcher.mjs')).href, join(at, 'bin/run.js'), ...argv],
+    ['--import', pathToFileURL(join(dir, 'watcher.mjs')).href, join(at, 'bin/run.js'), ...argv],
     {
       encoding: 'utf8',
-      env: { ...process.env, NO_COLOR: '1', OCLIF_COLUMNS: '10000', XDG_CACHE_HOME: folder },
+      env: { ...process.env, NO_COLOR: '1', OCLIF_COLUMNS: '10000', XDG_CACHE_HOME: dir },
     },
   )
   const lines = stderr.trimEnd().split('\n')
@@ -77,7 +77,7 @@ function filesOf(entry: string): string[][] {
   const byPath = new Map(
     Object.entries(metafile.outputs).map(([path, output]) => [resolve(ROOT, path), output]),
   )
-  const waiting = [join(folder, 'dist/bundle', entry.replace(/\.cjs$/, '.js'))]
+  const waiting = [join(dir, 'dist/bundle', entry.replace(/\.cjs$/, '.js'))]
   const seen = new Set<string>()
   for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
     if (seen.has(name)) continue
@@ -93,7 +93,7 @@ const inputsOf = (entry: string): string[] => filesOf(entry).flat()
 
 describe('what is loaded', () => {
   test('for --version: nothing but bin/run.js and package.json', () => {
-    const bare = temporaryFolder()
+    const bare = temporaryDir()
     mkdirSync(join(bare, 'bin'))
     for (const file of ['bin/run.js', 'package.json']) cpSync(join(ROOT, file), join(bare, file))
     const { stdout, stderr, status } = run(['--version'], bare)
@@ -176,7 +176,7 @@ describe('only what is installed with kafkats is imported', () => {
 describe('the library', () => {
   function runProgram(file: string, text?: string) {
     if (text !== undefined) writeFileSync(file, text)
-    return spawnSync(process.execPath, [file], { cwd: temporaryFolder(), encoding: 'utf8' })
+    return spawnSync(process.execPath, [file], { cwd: temporaryDir(), encoding: 'utf8' })
   }
 
   test.each([
@@ -206,14 +206,14 @@ describe('the library', () => {
       const log = engine.Log.open('events-0')
       log.close()
       assert.throws(() => log.flush(), { name: 'LogClosedError', stack: /at Log\\.flush / })`
-    expect(runProgram(join(folder, 'names.mjs'), program)).toMatchObject({ stderr: '', status: 0 })
+    expect(runProgram(join(dir, 'names.mjs'), program)).toMatchObject({ stderr: '', status: 0 })
   })
 
   test.each([
     ['cjs', 'app.cjs'],
     ['esm', 'app.mjs'],
   ] as const)("works in a program's %s bundle, and warns once", async (format, name) => {
-    const outfile = join(temporaryFolder(), name)
+    const outfile = join(temporaryDir(), name)
     const contents = `
       import { openLog } from './dist/index.js'
       openLog('events-0').then(async (log) => {
@@ -221,7 +221,7 @@ describe('the library', () => {
         for await (const { value } of log.read()) console.log(String(value))
         await log.close()
       })`
-    const stdin = { contents, resolveDir: folder }
+    const stdin = { contents, resolveDir: dir }
     await build({ stdin, outfile, format, bundle: true, platform: 'node', logLevel: 'error' })
     const { stdout, stderr, status } = runProgram(outfile)
     expect({ stdout, status }).toEqual({ stdout: 'paid\n', status: 0 })
@@ -283,7 +283,7 @@ describe('the bundle', () => {
   })
 
   test('carries the licence of every package in it', () => {
-    const notices = readFileSync(join(folder, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
+    const notices = readFileSync(join(dir, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
     for (const name of ['@oclif/core', 'crc-32', 'ora', 'semver']) {
       expect(notices).toMatch(new RegExp(`^${name} \\d+\\.`, 'm'))
     }
@@ -291,13 +291,13 @@ describe('the bundle', () => {
   })
 
   test('has a CycloneDX list of the same packages, without a trace of where it was built', () => {
-    writeSbom(folder, metafile)
-    const text = readFileSync(join(folder, SBOM), 'utf8')
+    writeSbom(dir, metafile)
+    const text = readFileSync(join(dir, SBOM), 'utf8')
     const { components } = JSON.parse(text) as { components: { purl: string }[] }
     const listed = components.map(({ purl }) =>
       decodeURIComponent(purl.replace(/^pkg:npm\/|\?.*/g, '')),
     )
-    const notices = readFileSync(join(folder, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
+    const notices = readFileSync(join(dir, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
     const noticed = [...notices.matchAll(/^(\S+) (\d\S*) \(.*\)$/gm)].map(
       ([, name, version]) => `${name}@${version}`,
     )
@@ -323,13 +323,13 @@ describe('the bundle', () => {
         for (const [member, { value, get }] of members)
           if (!get && value === undefined && !name.startsWith('seldom-')) console.log(name, member)
       }`
-    const options = { cwd: join(folder, 'dist/bundle'), encoding: 'utf8' } as const
+    const options = { cwd: join(dir, 'dist/bundle'), encoding: 'utf8' } as const
     const loaded = spawnSync(process.execPath, ['--input-type=commonjs', '-e', program], options)
     expect(loaded).toMatchObject({ stdout: '', stderr: '', status: 0 })
   })
 
   test('has a file for every command', () => {
-    const files = readdirSync(join(folder, 'dist/bundle'))
+    const files = readdirSync(join(dir, 'dist/bundle'))
     for (const name of readdirSync(join(ROOT, 'src/commands'), { recursive: true }) as string[]) {
       if (!name.endsWith('.ts')) continue
       expect(files).toContain(bundledCommand(name.replace(/\.ts$/, '')))

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { Output } from '../../src/cli/output.ts'
 import { forTerminal, paint } from '../../src/render/color.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { callJson } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
@@ -60,10 +60,10 @@ async function logDirectory(home: string): Promise<string> {
 }
 
 test('no command prints the control characters of a name', async () => {
-  const home = join(temporaryFolder(), NAME)
+  const home = join(temporaryDir(), NAME)
   mkdirSync(home)
-  const root = await logDirectory(home)
-  const orders = join(root, 'orders-0')
+  const logDir = await logDirectory(home)
+  const orders = join(logDir, 'orders-0')
   const odd = join(home, `${NAME}-0`)
   cpSync(orders, odd, { recursive: true })
   const damaged = join(home, 'damaged-0')
@@ -88,23 +88,23 @@ test('no command prints the control characters of a name', async () => {
     'transactions',
     'verify',
   ]
-  const paths = [root, orders, odd, damaged, join(home, 'missing')]
+  const paths = [logDir, orders, odd, damaged, join(home, 'missing')]
   const lines: (readonly [string, ...string[]])[] = [
     ...inspecting.flatMap((id) => paths.map((path) => [id, path] as const)),
-    ...['groups', 'info', 'transactions', 'verify'].map((id) => [id, root, '--json'] as const),
-    ['topics', root, '--by', 'broker'],
-    ['verify', root, '--format', 'ndjson'],
-    ['groups', root, '--group', NAME],
-    ['groups', root, '--group', 'other'],
+    ...['groups', 'info', 'transactions', 'verify'].map((id) => [id, logDir, '--json'] as const),
+    ['topics', logDir, '--by', 'broker'],
+    ['verify', logDir, '--format', 'ndjson'],
+    ['groups', logDir, '--group', NAME],
+    ['groups', logDir, '--group', 'other'],
     ['read', odd, orders],
     ['read', odd, orders, '--merge', 'time'],
-    ['read', root, '--topic', NAME],
-    ['read', root, '--where', NAME],
-    ['read', root, `--${NAME.replace('\n', '')}`],
+    ['read', logDir, '--topic', NAME],
+    ['read', logDir, '--where', NAME],
+    ['read', logDir, `--${NAME.replace('\n', '')}`],
     [
       'dump',
-      join(root, '__consumer_offsets-0'),
-      join(root, '__transaction_state-0'),
+      join(logDir, '__consumer_offsets-0'),
+      join(logDir, '__transaction_state-0'),
       orders,
       '--print-data-log',
     ],
@@ -115,7 +115,7 @@ test('no command prints the control characters of a name', async () => {
     ['import', join(home, 'imported-0'), table, '--key-column', 'other'],
     ['append', join(home, 'appended-0'), table],
     ['export', odd, '--output', join(home, 'out.csv')],
-    ['report', root, '--html', join(home, 'report.html')],
+    ['report', logDir, '--html', join(home, 'report.html')],
     ['redact', orders, '--output', join(home, 'redacted')],
     ['copy', orders, join(home, 'copied-0')],
     ['adopt', odd, '--into', join(home, 'adopted')],

@@ -20,7 +20,7 @@ import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 
@@ -93,7 +93,7 @@ it.each([
 })
 
 it('a control record in an export is refused with the way to leave it out', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const format of ['ndjson', 'csv', 'parquet']) {
     const file = join(dir, `payments.${format}`)
     const payments = join(FIXTURES, 'broker-4.1.0/payments-0')
@@ -105,7 +105,7 @@ it('a control record in an export is refused with the way to leave it out', asyn
 })
 
 it('append takes the lines of a file as they are, without a note', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const name of ['a.ndjson', 'a.csv']) {
     writeFileSync(join(dir, name), '{"value":"a"}\n')
     const run = await runCommand(Append, [join(dir, 'lines-0'), join(dir, name)])
@@ -117,7 +117,7 @@ it.each([
   ['a.json', '{\n  "id": 1\n}\n', '--input whole makes one value'],
   ['a.json', '[\n  { "id": 1 }\n]\n', '"kafkats import" reads'],
 ])('the hint on the lines of %s with %j leads to one record', async (name, text, hint) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const file = join(dir, name)
   writeFileSync(file, text)
   expect((await runCommand(Append, [join(dir, 'lines-0'), file])).stderr).toContain(hint)
@@ -129,7 +129,7 @@ it.each([
 })
 
 it('a second broker on a directory is led to --read-only', async () => {
-  const dir = join(temporaryFolder(), 'root')
+  const dir = join(temporaryDir(), 'root')
   cpSync(join(FIXTURES, 'cases/zeroed-first-segment'), dir, { recursive: true })
   await using broker = await startBroker({ dir, acceptLoss: true })
   const { stderr } = await runCommand(Serve, [broker.logs.root, '--listen', '127.0.0.1:0'])
@@ -166,8 +166,8 @@ it.each([
 ])('the guess %s gets a hint that names our way', async (line, command, hint, status) => {
   const paths: Record<string, string> = {
     ROOT: join(FIXTURES, 'broker-4.1.0'),
-    NEW: join(temporaryFolder(), 'orders-0'),
-    FILE: join(temporaryFolder(), 'orders.csv'),
+    NEW: join(temporaryDir(), 'orders-0'),
+    FILE: join(temporaryDir(), 'orders.csv'),
   }
   writeFileSync(paths['FILE'] ?? '', 'key,value\n')
   const { stderr, exitStatus } = await runCommand(
@@ -189,7 +189,7 @@ it.each([
   ['a,b', true],
   ['{"key":"k","value":"a","valueEncoding":"not JSON"}', false],
 ])('import suggests another format only for input that is not JSON: %s', async (line, isHinted) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const input = join(dir, 'input')
   writeFileSync(input, `${line}\n`)
   const { stderr, exitStatus } = await runCommand(Import, [
@@ -204,8 +204,8 @@ it.each([
 })
 
 it('copy to a cluster names mirror for a path that is not there', async () => {
-  await using broker = await startBroker({ dir: temporaryFolder() })
-  const missing = join(temporaryFolder(), 'orders-0')
+  await using broker = await startBroker({ dir: temporaryDir() })
+  const missing = join(temporaryDir(), 'orders-0')
   const target = ['--bootstrap-server', broker.bootstrapServers.join(), '--topic', 'orders']
   const { stderr } = await runCommand(Copy, [missing, ...target])
   expect(stderr).toContain('"kafkats mirror" copies from one')

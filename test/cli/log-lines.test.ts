@@ -2,7 +2,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LogLines } from '../../src/cli/log-lines.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 it.each([10_000, -3_600_000])(
   'prints 20 lines and counts the rest, until the clock has moved by %i ms',
@@ -13,12 +13,12 @@ it.each([10_000, -3_600_000])(
       (line) => lines.push(line),
       () => now,
     )
-    for (let i = 1; i <= 25; i++) log.say(`line ${i}`)
+    for (let i = 1; i <= 25; i++) log.log(`line ${i}`)
     expect(lines).toHaveLength(20)
     now = ms
-    log.say('later')
+    log.log('later')
     expect(lines.slice(20)).toEqual(['… and 5 more lines like these\n', 'later\n'])
-    for (let i = 0; i < 20; i++) log.say('more')
+    for (let i = 0; i < 20; i++) log.log('more')
     log.end()
     expect(lines.at(-1)).toBe('… and 1 more lines like these\n')
   },
@@ -27,8 +27,8 @@ it.each([10_000, -3_600_000])(
 it('makes one line of anything, of bounded length', () => {
   const lines: string[] = []
   const log = new LogLines((line) => lines.push(line))
-  log.say('two\nlines and \x1b[31mred')
-  log.say('x'.repeat(1000))
+  log.log('two\nlines and \x1b[31mred')
+  log.log('x'.repeat(1000))
   expect(lines[0]).toBe('two lines and \\x1b[31mred\n')
   expect(lines[1]).toHaveLength(502)
 })
@@ -40,9 +40,9 @@ it('has time and level in front, or is an object a line', () => {
     () => Date.parse('2026-01-01T00:00:00Z'),
   )
   log.format = 'text'
-  log.tell('opened')
+  log.logUnlimited('opened')
   log.format = 'json'
-  log.say('a "quoted" reason')
+  log.log('a "quoted" reason')
   expect(lines).toEqual([
     '2026-01-01T00:00:00.000Z INFO  opened\n',
     '{"time":"2026-01-01T00:00:00.000Z","level":"warn","message":"a \\"quoted\\" reason"}\n',
@@ -54,21 +54,21 @@ it('drops lines while megabytes wait for the reader of stderr', () => {
   const spy = vi.spyOn(process, 'stderr', 'get').mockReturnValue(stderr as never)
   onTestFinished(() => spy.mockRestore())
   const log = new LogLines()
-  log.say('dropped')
+  log.log('dropped')
   stderr.writableLength = 0
-  log.say('printed')
+  log.log('printed')
   expect(stderr.write.mock.calls).toEqual([['printed\n']])
 })
 
 it('writes to a terminal past the stream that would wait for it', async () => {
-  const path = join(temporaryFolder(), 'terminal')
+  const path = join(temporaryDir(), 'terminal')
   const stderr = { isTTY: true, fd: openSync(path, 'w'), writableLength: 0, write: vi.fn() }
   onTestFinished(() => closeSync(stderr.fd))
   using spy = vi.spyOn(process, 'stderr', 'get')
   spy.mockReturnValue(stderr as never)
   const log = new LogLines()
-  log.stopWaiting()
-  for (const line of 'abc') log.say(line)
+  log.writeInBackground()
+  for (const line of 'abc') log.log(line)
   await expect.poll(() => readFileSync(path, 'utf8')).toBe('a\nb\nc\n')
   expect(stderr.write).not.toHaveBeenCalled()
 })

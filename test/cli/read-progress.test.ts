@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { replaceProperty, runCommand } from '../support/run-command.ts'
 
 test.each([
@@ -12,7 +12,7 @@ test.each([
   [Read, '--count --latest-per-key'],
   [Export, '--latest-per-key --force -o FILE'],
 ])('%#: progress reaches its total, and the result stays', async (command, flags) => {
-  const file = join(temporaryFolder(), 'keyed.csv')
+  const file = join(temporaryDir(), 'keyed.csv')
   const argv = [
     join(FIXTURES, 'broker-4.1.0'),
     '-t',

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checksumImplementation } from '../../src/base/bytes/checksum.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -70,7 +70,7 @@ test('with --json, an error that no command has seen is JSON too', async () => {
 })
 
 test('a key or a value that looks like a request for help is appended', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runBin(['append', dir, '--key', '-h', '--value', '--help'])
   expect((await runBin(['read', dir, '--template', '%k %s'])).stdout).toBe('-h --help')
 })

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { BaseCommand } from '../../src/cli/base/base-command.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { once } from '../support/mirrored.ts'
 import { runLine } from '../support/readers.ts'
@@ -36,9 +36,9 @@ it('a note is printed once, except for the events that a follower meets again', 
 })
 
 it('the repair of several partitions gives its advice once', async () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, '.kafka_cleanshutdown'))
-  const dirs = [0, 1, 2].map((n) => join(root, `keyed-${n}`))
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
+  const dirs = [0, 1, 2].map((n) => join(logDir, `keyed-${n}`))
   for (const dir of dirs) appendFileSync(join(dir, `${'0'.repeat(20)}.log`), 'torn')
   const { output } = await runLine(
     `recover ${dirs.map(shellQuoted).join(' ')} --yes --broker-is-stopped`,
@@ -58,20 +58,20 @@ it('one note names all topics of which a mirror has set copies aside', async () 
   const topics = ['a', 'b', 'c']
   const live = await newTarget({ topics: Object.fromEntries(topics.map((name) => [name, {}])) })
   for (const topic of topics) await live.broker.seed(topic, [{ value: 'v' }])
-  const { root } = await once(live.broker, temporaryFolder())
+  const { root: logDir } = await once(live.broker, temporaryDir())
   const admin = await adminOf(live.bootstrap)
   await admin.deleteTopics({ topics })
   await admin.createTopics({ topics: topics.map((topic) => ({ topic })) })
-  await once(live.broker, root)
+  await once(live.broker, logDir)
   const notesOf = async (command: string): Promise<string> =>
-    inOneLine((await runLine(`${command} ${shellQuoted(root)}`)).stderr)
+    inOneLine((await runLine(`${command} ${shellQuoted(logDir)}`)).stderr)
   for (const command of ['read', 'offsets']) {
     const notes = await notesOf(command)
     expect(notes).toContain('earlier records of a, b and c are left out; see "kafkats info ')
     expect(countOf(notes, 'earlier')).toBe(1)
   }
   expect(countOf(await notesOf('info'), '"kafkats restore ')).toBe(3)
-  const planned = inOneLine((await live.restore(root, '--dry-run')).stderr)
+  const planned = inOneLine((await live.restore(logDir, '--dry-run')).stderr)
   expect(countOf(planned, '"kafkats restore ')).toBe(1)
   expect(planned).toContain('earlier records of b and c are left out')
 })

@@ -7,7 +7,7 @@ import Append from '../../src/commands/append.ts'
 import Dump from '../../src/commands/dump.ts'
 import Read from '../../src/commands/read.ts'
 import { commandClasses } from '../support/command-classes.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { useDummyAws } from '../support/remote/dummy-aws.ts'
 import { runBin } from '../support/run-bin.ts'
@@ -57,7 +57,7 @@ it.each(LINES)('%s', async (line) => {
   needLinux()
   const port = await listenForTest(createServer((_, response) => response.writeHead(401).end()))
   useDummyAws(`http://127.0.0.1:${port}`)
-  const [cwd, outside] = [temporaryFolder(), temporaryFolder()]
+  const [cwd, outside] = [temporaryDir(), temporaryDir()]
   await writeLog(cwd)
   const [file, hook] = [join(outside, 'file'), join(outside, 'hook.cjs')]
   const content = `basic.auth.user.info=${SECRET}\nsecurity.protocol=${SECRET}\n${SECRET}\n`
@@ -101,7 +101,7 @@ it('has a line for each flag that takes a URL, a secret or the configs of a conn
 })
 
 it('a record keeps the password that it was given', async () => {
-  const [cwd, value] = [temporaryFolder(), 'postgres://ada:secret@db']
+  const [cwd, value] = [temporaryDir(), 'postgres://ada:secret@db']
   await runBin(['append', 't-0', '--value', value], { cwd })
   const { stdout } = await runBin(['read', 't-0', '--value-regex', value, '--template', '%s'], {
     cwd,
@@ -116,9 +116,9 @@ it.each(['basic.auth.user.info', 'schema.registry.basic.auth.user.info'])(
       response.statusCode = headers.authorization === `Basic ${btoa('ada:a:b')}` ? 200 : 401
       response.end(JSON.stringify({ schema: '"string"', id: 1, version: 1, subject: 's' }))
     })
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await writeLog(dir)
-    const [log, file] = [join(dir, 't-0'), join(temporaryFolder(), 'client.properties')]
+    const [log, file] = [join(dir, 't-0'), join(temporaryDir(), 'client.properties')]
     writeFileSync(file, `${name}=ada:a:b\n`)
     const flags = [
       '--schema-registry',

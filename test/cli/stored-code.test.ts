@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { devBundle } from '../../scripts/dev-bundle.js'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE } from '../support/part.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -34,14 +34,14 @@ function statusOf(env?: Record<string, string>): string | undefined {
 }
 
 beforeAll(() => {
-  const folder = temporaryFolder()
-  fs.cpSync(devBundle(), folder, {
+  const dir = temporaryDir()
+  fs.cpSync(devBundle(), dir, {
     recursive: true,
     filter: (path) => !/\.v8|\.js\.map$/.test(path),
   })
-  fs.symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction')
-  bin = join(folder, 'bin/run.js')
-  bundle = join(folder, 'dist/bundle')
+  fs.symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'), 'junction')
+  bin = join(dir, 'bin/run.js')
+  bundle = join(dir, 'dist/bundle')
   code = join(bundle, 'read.v8')
   expected = run(READ, { DEBUG: 'nothing' })
   expect(expected).toMatchObject({ stdout: expect.stringMatching(/^0 /) as string, stderr: '' })
@@ -106,7 +106,7 @@ test('code of another build is not run, even if its source is as long', () => {
 })
 
 test('code that V8 has dropped during a run is not stored', () => {
-  const decoder = join(temporaryFolder(), 'collect.mjs')
+  const decoder = join(temporaryDir(), 'collect.mjs')
   fs.writeFileSync(
     decoder,
     `const probe = new (await import('node:vm')).Script('0')

@@ -11,7 +11,7 @@ import { partitionForKey } from '../../src/records/murmur2.ts'
 import { startBroker, type Broker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { rowOf } from '../support/input.ts'
 
 const NASTY = [
@@ -25,7 +25,7 @@ afterEach(async () => {
 })
 
 async function start(partitions = 1): Promise<{ broker: Broker; dir: string; address: string }> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const brokerConfig = { 'num.partitions': String(partitions) }
   const broker = await startBroker({ dir, port: 0, brokerConfig })
   opened.push(() => broker.close())
@@ -103,7 +103,7 @@ describe('append to a topic', () => {
 
   it('keeps every record of an input that is larger than the queue of batches', async () => {
     const { dir, address } = await start()
-    const file = join(temporaryFolder(), 'lines')
+    const file = join(temporaryDir(), 'lines')
     const lines = Array.from(
       { length: 6000 },
       (_, i) => `${String(i).padEnd(1000, `.${i}`)}\n`,
@@ -143,8 +143,8 @@ describe('append to a topic', () => {
   })
 
   it('is refused by a broker that only reads', async () => {
-    const root = join(FIXTURES, 'broker-4.1.0')
-    const broker = await startBroker({ dir: root, port: 0, readOnly: true })
+    const logDir = join(FIXTURES, 'broker-4.1.0')
+    const broker = await startBroker({ dir: logDir, port: 0, readOnly: true })
     opened.push(() => broker.close())
     const address = `127.0.0.1:${broker.address.port}`
     const argv = ['--bootstrap-server', address, '--topic', 'keyed']

@@ -12,7 +12,7 @@ import { TopicAppender } from '../../src/operations/cluster/topic-appender.ts'
 import { batchAt } from '../../src/records/batches.ts'
 import { InputTable } from '../../src/records/input-table.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -20,14 +20,14 @@ const KIB = 1024
 const VALUES = Array.from({ length: 1500 }, (_, n) => String(n).padEnd(1000, `.${n}`))
 
 function fileOf(name: string, lines: readonly string[]): string {
-  const file = join(temporaryFolder(), name)
+  const file = join(temporaryDir(), name)
   writeFileSync(file, lines.map((line) => `${line}\n`).join(''))
   return file
 }
 
 /** A partition directory with the values in batches of 16 KiB. */
 async function logOfValues(): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir, fileOf('lines', VALUES)])
   return dir
 }

@@ -6,7 +6,7 @@ import Mirror from '../../src/commands/mirror.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { addressOf, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -24,8 +24,8 @@ test.each([
   ['topics', Topics, () => []],
   ['groups', Groups, () => []],
   ['a reset', Groups, () => [TOPIC, '--group=g', '--reset-offsets', '--to-offset=0', '--execute']],
-  ['mirror --once', Mirror, () => [temporaryFolder(), '--once', '--keep=0']],
-  ['mirror', Mirror, () => [temporaryFolder(), '--keep=0']],
+  ['mirror --once', Mirror, () => [temporaryDir(), '--once', '--keep=0']],
+  ['mirror', Mirror, () => [temporaryDir(), '--keep=0']],
 ])('%s fails at once if a broker advertises another cluster', async (_, command, argv) => {
   const other = await source({ topics })
   const toOther = await tcpProxy(() => other.address.port)
@@ -67,7 +67,7 @@ test('a cluster behind one load balancer is written, read and mirrored', async (
   const at = ['-b', balancer.address, TOPIC]
   await succeeds(Append, ...at, '--partitioner=round-robin', '--value=a', '--value=b', '--value=c')
   expect(await succeeds(Read, ...at, '--count')).toBe('3\n')
-  const backup = temporaryFolder()
+  const backup = temporaryDir()
   await succeeds(Mirror, backup, ...at, '--once', '--keep=0')
   expect(await succeeds(Read, backup, TOPIC, '--count')).toBe('3\n')
 })

@@ -3,7 +3,7 @@ import { createServer, type AddressInfo } from 'node:net'
 import { afterEach, expect, it } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const opened: (() => unknown)[] = []
 afterEach(async () => {
@@ -20,7 +20,7 @@ async function closedAtOnce(): Promise<string> {
 }
 
 it('asks the next address if one closes its connections', async () => {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0 })
   opened.push(() => broker.close())
   const live = `127.0.0.1:${broker.address.port}`
   const cluster = await Cluster.connect({ bootstrap: `${await closedAtOnce()},${live}` })

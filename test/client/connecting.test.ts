@@ -13,7 +13,7 @@ import Append from '../../src/commands/append.ts'
 import { readRequestStart, writeResponse } from '../../src/protocol/frame.ts'
 import type { Message } from '../../src/protocol/message.ts'
 import { type BrokerOptions, startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { type Certificate, makeCertificate } from '../support/server/certificate.ts'
 import { listenForTest } from '../support/server/listening.ts'
@@ -27,12 +27,12 @@ const USERS = { users: [{ name: 'a=,b', password: SECRET }], allowCleartextPassw
 let [ec, rsa] = [] as unknown as [Certificate, Certificate]
 
 beforeAll(() => {
-  ec = makeCertificate(temporaryFolder())
-  rsa = makeCertificate(temporaryFolder(), 'rsa')
+  ec = makeCertificate(temporaryDir())
+  rsa = makeCertificate(temporaryDir(), 'rsa')
 })
 
 function saved(content: string | Buffer, name = 'client.properties'): string {
-  const file = join(temporaryFolder(), name)
+  const file = join(temporaryDir(), name)
   writeFileSync(file, content)
   return file
 }
@@ -139,7 +139,7 @@ describe('TLS', () => {
       const accepting = async (ca: Buffer): Promise<CommandRun> =>
         append((await ingress({ requestCert: true, ca, maxVersion })).port, lines)
       for (const { cert } of [ec, rsa]) expect((await accepting(cert)).output).toMatch(APPENDED)
-      const { stderr } = await accepting(makeCertificate(temporaryFolder()).cert)
+      const { stderr } = await accepting(makeCertificate(temporaryDir()).cert)
       expect(stderr).toContain('rejected the client certificates of all 2 keys')
     },
   )
@@ -191,7 +191,7 @@ describe('TLS', () => {
     ['holds no private key', () => inStore(ec.certFile)],
     ['no certificate for its key', () => inStore(saved(`${String(ec.cert)}${String(rsa.key)}`))],
     ['ssl.key.password is missing', () => inStore(saved(`${String(encrypted())}`))],
-    ['cannot be read: no such file', () => inStore(join(temporaryFolder(), 'none'))],
+    ['cannot be read: no such file', () => inStore(join(temporaryDir(), 'none'))],
     ['config.providers', () => ['config.providers=env', 'ssl.keystore.location=${env:A}']],
     ['ssl.certificate.location is missing', () => [`ssl.key.location=${rsa.keyFile}`]],
     [

@@ -2,19 +2,19 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, followWith } from '../support/follower.ts'
 
 /** A broker with the topics `t` and `u`, which have one record each. */
 async function start() {
-  const dir = join(temporaryFolder(), 'data')
+  const dir = join(temporaryDir(), 'data')
   const broker = await startBroker({ dir, topics: { t: { partitions: 2 }, u: {} } })
   onTestFinished(() => broker.close())
   const put = (topic: string, value: string) => broker.seed(topic, [{ value, partition: 0 }])
   await put('t', 't0')
   await put('u', 'u0')
   const at = broker.bootstrapServers.join()
-  const config = join(temporaryFolder(), 'client.properties')
+  const config = join(temporaryDir(), 'client.properties')
   writeFileSync(config, 'metadata.max.age.ms=100\n')
   const places = { cluster: ['-b', at, '--command-config', config], disk: [dir] }
   return { broker, put, places, admin: await adminOf(at) }

@@ -17,7 +17,7 @@ import Topics from '../../src/commands/topics.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
 import { useFakeTimers } from '../support/fake-timers.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { produce } from '../support/mirrored.ts'
 import { isTaken, partOfRow } from '../support/part.ts'
 import { useDummyAws } from '../support/remote/dummy-aws.ts'
@@ -59,7 +59,7 @@ let sts: MockSts
 let msk: MockMsk
 
 function saved(content: string, name = 'file'): string {
-  const file = join(temporaryFolder(), name)
+  const file = join(temporaryDir(), name)
   writeFileSync(file, content)
   return file
 }
@@ -77,7 +77,7 @@ function setClock(now: number): void {
   onTestFinished(() => void vi.useRealTimers())
 }
 
-beforeAll(() => void (certificate = makeCertificate(temporaryFolder())))
+beforeAll(() => void (certificate = makeCertificate(temporaryDir())))
 
 beforeEach(async () => {
   const before = { ...process.env }
@@ -153,7 +153,7 @@ describe.each(MECHANISMS)('%s', (mechanism) => {
 
   it.runIf(isTaken(row, 2))('works in every command that reaches a cluster', async () => {
     const cluster = flags(fileOf('', mechanism))
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const [command, ...argv] of [
       [Append, '--topic', 't'],
       [Import, saved('{"value":"b"}\n', 'in.ndjson'), '--topic', 't'],
@@ -178,7 +178,7 @@ describe.each(MECHANISMS)('%s', (mechanism) => {
     async (name) => {
       const [propertiesFile, dir, stop] = [
         fileOf(ROLE, mechanism),
-        temporaryFolder(),
+        temporaryDir(),
         new AbortController(),
       ]
       const argv = [...flags(propertiesFile), '--topic', 't']

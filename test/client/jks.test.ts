@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { trustOptions } from '../../src/base/platform/trust.ts'
 import { pemBlocks } from '../../src/base/text/pem.ts'
-import type { Setting } from '../../src/client/config-values.ts'
+import type { SettingGetter } from '../../src/client/config-values.ts'
 import { readJks } from '../../src/client/jks.ts'
 import { authoritiesOf, certificatesOf } from '../../src/client/key-stores.ts'
 import Topics from '../../src/commands/topics.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { part } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -16,7 +16,7 @@ const pathOf = (name: string): string => join(FIXTURES, 'logins', name)
 const OF_PKCS12 = await certificatesOf(store('same-keys.p12', 'changeit'))
 
 /** The same settings for a store of any kind. */
-function store(name: string, password?: string, keyPassword?: string): Setting {
+function store(name: string, password?: string, keyPassword?: string): SettingGetter {
   return (setting) => {
     if (setting.endsWith('store.location')) return pathOf(name)
     if (setting.endsWith('store.password')) return password
@@ -60,7 +60,7 @@ it.each([
   ['ed.jks', /only RSA and EC keys.*keytool -importkeystore/s, 'changeit', ''],
   ['rsa.jceks', /is a JCEKS store.*keytool -importkeystore/s, 'changeit', ''],
 ])('%s is refused with %s', async (name, message, password, keyPassword) => {
-  const file = join(temporaryFolder(), 'client.properties')
+  const file = join(temporaryDir(), 'client.properties')
   const lines = [
     'security.protocol=SSL',
     `ssl.keystore.location=${pathOf(name).replaceAll('\\', '/')}`,

@@ -7,7 +7,7 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { type Broker, type Intervention, startBroker } from '../../src/server/index.ts'
 import { runInBackground } from '../../src/server/scheduling/background.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -33,7 +33,7 @@ async function read(at: string, ...argv: string[]) {
 const topicAt = (at: string) => ['--bootstrap-server', at, '--topic', 't']
 
 function maxAge(ms: number) {
-  const file = join(temporaryFolder(), 'client.properties')
+  const file = join(temporaryDir(), 'client.properties')
   writeFileSync(file, `metadata.max.age.ms=${ms}\n`)
   return ['--command-config', file]
 }

@@ -10,10 +10,10 @@ import type { BrokerSummary } from '../../src/operations/summary/replica-sizes.t
 import type { ListedTopic } from '../../src/operations/summary/topics.ts'
 import type { DescribeLogDirsResponse } from '../../src/protocol/messages/describe-log-dirs-response.ts'
 import { startCluster, type TestCluster } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
-const dir = temporaryFolder()
+const dir = temporaryDir()
 let cluster: TestCluster
 let flags: string[]
 /** The topic `t` has one partition of this size, on two of the three brokers. */

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import { metadataBatch } from '../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import { encodeMetadataRecord } from '../../src/internal-topics/metadata/record-version.ts'
 import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { fakeController, type FetchAnswer } from '../support/kafka/fake-controller.ts'
@@ -52,7 +52,7 @@ it('goes to the controller that another one names', async () => {
 })
 
 it('reads a snapshot in parts, and the log from where it ends', async () => {
-  const dir = join(FIXTURES, 'quorum/changes', METADATA_FOLDER)
+  const dir = join(FIXTURES, 'quorum/changes', METADATA_DIR_NAME)
   const snapshot = readFileSync(join(dir, '00000000000000002035-0000000002.checkpoint'))
   const port = await fakeController({
     snapshot,

@@ -10,7 +10,7 @@ import { Log } from '../../src/storage/index.ts'
 import { divergingEpoch } from '../storage/log/diverging-epoch.ts'
 import { batch, heldLog } from '../storage/flush/held-syncs.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 it('other threads sync a full segment before the copy begins the next', async () => {
   const { log, syncs } = heldLog()
@@ -23,7 +23,7 @@ it('other threads sync a full segment before the copy begins the next', async ()
     const prepared = copy.prepare(answer, () => true)
     waits.push(prepared !== undefined)
     await Promise.all([prepared, syncs.release()])
-    copy.take(answer)
+    copy.applyResponse(answer)
   }
   expect([waits, log.segments.length]).toEqual([[false, false, true], 2])
   expect(syncs.onLoop.filter((name) => name.endsWith('.log'))).toEqual([])
@@ -36,17 +36,17 @@ it('refuses a batch after which no fetch could name an offset', () => {
   const records = batch(0)
   records.writeBigInt64BE(2n ** 63n - 1n)
   const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
-  expect(() => copy.take(answer)).toThrow('is the highest possible offset')
+  expect(() => copy.applyResponse(answer)).toThrow('is the highest possible offset')
   expect(log.logEndOffset).toBe(0n)
 })
 
 it('copies nothing into a directory that is gone', () => {
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), { create: true })
+  const log = Log.open(join(temporaryDir(), 'orders-0'), { create: true })
   atEndOfTest(() => log.abandon())
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })
   rmSync(log.dir, { recursive: true })
   const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records: batch(0) }
-  expect(() => copy.take(answer)).toThrow('was removed, moved or replaced')
+  expect(() => copy.applyResponse(answer)).toThrow('was removed, moved or replaced')
   expect(log.logEndOffset).toBe(0n)
 })
 
@@ -96,7 +96,7 @@ it.each([{}, { 'segment.ms': '1000', 'segment.bytes': '150' }])(
       const prepared = copy.prepare(answer, () => true)
       waits.push(prepared !== undefined)
       await Promise.all([prepared, syncs.release()])
-      records = records.subarray(copy.take(answer))
+      records = records.subarray(copy.applyResponse(answer))
     }
     expect(waits).toEqual([false, false, true])
     expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 2n])
@@ -133,9 +133,10 @@ it.each([1n, 2n, 3n, 4n, 5n, 6n, 7n])(
     copy.leaderEpoch = 1
     const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 10n, logStartOffset: start }
     const diverging = divergingEpoch(leader, copy.end)
-    if (diverging !== undefined) copy.take({ ...answer, records: null, divergingEpoch: diverging })
+    if (diverging !== undefined)
+      copy.applyResponse({ ...answer, records: null, divergingEpoch: diverging })
     const records = Buffer.concat(Array.from(leader.batches(), ({ buffer }) => Buffer.from(buffer)))
-    copy.take({ ...answer, records })
+    copy.applyResponse({ ...answer, records })
     expect([log.logStartOffset, log.lastStableOffset, log.logEndOffset]).toEqual([start, 10n, 10n])
   },
 )
@@ -157,6 +158,6 @@ it("a cut at the leader's start goes no further, and keeps the producers, if no 
     divergingEpoch: { epoch: 0, endOffset: 2n },
   }
   void copy.prepare(answer, () => true)
-  copy.take(answer)
+  copy.applyResponse(answer)
   expect([prepared, log.logEndOffset, log.producerState.size]).toEqual([[2n], 2n, 1])
 })

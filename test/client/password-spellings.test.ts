@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { readClientProperties } from '../../src/client/client-properties.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
 import { makeCertificate } from '../support/server/certificate.ts'
 
 function saved(content: string | Buffer): string {
-  const file = join(temporaryFolder(), 'file')
+  const file = join(temporaryDir(), 'file')
   writeFileSync(file, content)
   return file.replaceAll('\\', '/')
 }
@@ -52,7 +52,7 @@ describe.each(SPELLINGS)('a password in %s', (spelling, encode) => {
   test.each(partOfRow(row, OPENSSL_STORES, 3))(
     'opens a store of openssl with %s %s',
     async (password, flags) => {
-      const { certFile, keyFile, cert } = makeCertificate(temporaryFolder())
+      const { certFile, keyFile, cert } = makeCertificate(temporaryDir())
       const command = `pkcs12 -export ${flags}`.trim().split(' ')
       const parts = ['-in', certFile, '-inkey', keyFile, '-passout', `file:${saved(password)}`]
       const path = saved(execFileSync('openssl', [...command, ...parts]))
@@ -62,7 +62,7 @@ describe.each(SPELLINGS)('a password in %s', (spelling, encode) => {
   )
 
   test('opens a key in PEM', async () => {
-    const { key, cert } = makeCertificate(temporaryFolder())
+    const { key, cert } = makeCertificate(temporaryDir())
     const format = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc' } as const
     const pem = createPrivateKey(key).export({ ...format, passphrase: 'pässwort' })
     const lines = [`ssl.keystore.location=${saved(`${String(pem)}${String(cert)}`)}`]

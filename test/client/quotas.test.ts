@@ -7,7 +7,7 @@ import { NodeConnection } from '../../src/client/node-connection.ts'
 import Append from '../../src/commands/append.ts'
 import type { ProduceRequest } from '../../src/protocol/messages/produce-request.ts'
 import { useFakeTimers } from '../support/fake-timers.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -68,7 +68,7 @@ test.each([true, false])('batches have 16 KiB under a quota; idempotence: %s', a
   })
   onTestFinished(() => spy.mockRestore())
   const lines = Array.from({ length: 15_000 }, (_, index) => String(index).padEnd(99, '.'))
-  const [file, config] = [join(temporaryFolder(), 'lines'), join(temporaryFolder(), 'client')]
+  const [file, config] = [join(temporaryDir(), 'lines'), join(temporaryDir(), 'client')]
   writeFileSync(file, `${lines.join('\n')}\n`)
   writeFileSync(config, `enable.idempotence=${isOn}\n`)
   const to = ['-b', addressOf(broker), '--topic', 'orders', `--command-config=${config}`]

@@ -5,7 +5,7 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker, type Broker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -40,7 +40,7 @@ async function compare(name: string, argv: readonly string[]): Promise<string> {
 it.each([Read, Export])(
   'takes isolation.level from the file, unless a flag is given (%#)',
   async (command) => {
-    const file = join(temporaryFolder(), 'client.properties')
+    const file = join(temporaryDir(), 'client.properties')
     writeFileSync(file, 'isolation.level=read_uncommitted\ngroup.id=a')
     const topic = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 'payments']
     const run = (...argv: string[]): Promise<CommandRun> =>

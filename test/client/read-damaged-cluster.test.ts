@@ -7,7 +7,7 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker, type Broker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** The base offset of a batch of 25 records, in the middle of the second of three segments. */
 const WRONG = 1350n
@@ -25,12 +25,12 @@ let broker: Broker
 
 /** A topic for each wrong offset. */
 beforeAll(async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const [topic, offset] of Object.entries(OFFSETS)) {
-    const folder = join(dir, `${topic}-0`)
-    cpSync(join(FIXTURES, 'broker-4.1.0/orders-zstd-0'), folder, { recursive: true })
-    rmSync(join(folder, 'partition.metadata'))
-    const path = join(folder, '00000000000000000900.log')
+    const directory = join(dir, `${topic}-0`)
+    cpSync(join(FIXTURES, 'broker-4.1.0/orders-zstd-0'), directory, { recursive: true })
+    rmSync(join(directory, 'partition.metadata'))
+    const path = join(directory, '00000000000000000900.log')
     const log = readFileSync(path)
     const batch = [...batchesIn(log)].find(({ baseOffset }) => baseOffset === WRONG)
     log.writeBigInt64BE(offset, batch?.place.position)

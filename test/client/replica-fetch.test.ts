@@ -53,7 +53,7 @@ class Leader {
   highWatermarks = [0n, 0n, 0n, 0n]
 
   static newSessions(slots: number): FetchSessionCache {
-    return new FetchSessionCache({ slots, maxPartitions: 100, maxOwnPartitions: 100 })
+    return new FetchSessionCache({ slots, maxPartitions: 100, maxSessionPartitions: 100 })
   }
 
   answer(request: FetchRequest): FetchResponse {

@@ -14,7 +14,7 @@ import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { followGlobalTimers, useFakeTimers } from '../support/fake-timers.ts'
 
 test('a partition that failed is followed again, also if the clock is set back meanwhile', async () => {
@@ -30,7 +30,7 @@ test('a partition that failed is followed again, also if the clock is set back m
     },
     close: () => Promise.resolve(close(new BrokerUnreachableError('closed'))),
   }
-  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  const log = Log.open(join(temporaryDir(), 'orders-0'))
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
   const following = new ReplicaFetcher({
     ...{ cluster, once: false, giveUpMs: 0, bytesPerSecond: undefined },
@@ -61,7 +61,7 @@ test.each([
       send,
       close: () => Promise.resolve(),
     }
-    const log = Log.open(join(temporaryFolder(), 'orders-0'))
+    const log = Log.open(join(temporaryDir(), 'orders-0'))
     const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
     copy.leader = 1
     const following = new ReplicaFetcher({
@@ -100,7 +100,7 @@ test.each([
     records: Buffer.concat(batches),
   }
   const send = vi.fn().mockResolvedValue({ responses: [{ topicId, partitions: [data] }] })
-  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  const log = Log.open(join(temporaryDir(), 'orders-0'))
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId, log, endsAtSync: true })
   copy.leader = copy.leaderEpoch = 2
   const ends: bigint[] = []
@@ -162,7 +162,7 @@ function refused(
     replica,
   })
   const logs = [0, 1].map((partition) => {
-    const log = Log.open(join(temporaryFolder(), `orders-${partition}`))
+    const log = Log.open(join(temporaryDir(), `orders-${partition}`))
     const builder = new BatchBuilder()
     builder.append(0n, { key: null, value: null })
     log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
@@ -247,7 +247,7 @@ test('a throttled fetch is repeated, and is no failure', async () => {
     .fn()
     .mockResolvedValueOnce({ responses: [], throttleTimeMs: 1 })
     .mockResolvedValue({ responses: [{ topicId, partitions: [data] }] })
-  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  const log = Log.open(join(temporaryDir(), 'orders-0'))
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId, log })
   copy.leader = 1
   const following = new ReplicaFetcher({

@@ -7,14 +7,14 @@ import Export from '../../src/commands/export.ts'
 import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
 import { type Broker, failNext, startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { freePort } from '../support/kafka/free-port.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LINES = 'a\nb\nc\n'
 
-async function start(dir = temporaryFolder(), port?: number): Promise<[Broker, string[]]> {
+async function start(dir = temporaryDir(), port?: number): Promise<[Broker, string[]]> {
   const broker = await startBroker({ dir, port: port ?? (await freePort()) })
   onTestFinished(() => broker.close())
   return [broker, ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 't']]
@@ -45,7 +45,7 @@ it.each([
 })
 
 it('export has every record once although the broker is restarted', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const [broker, argv] = await start(dir)
   const lines = Array.from({ length: 12 }, (_, i) => `${i} ${'x'.repeat(700_000)}`)
   await append(argv, lines.join('\n'))
@@ -54,7 +54,7 @@ it('export has every record once although the broker is restarted', async () => 
     if (++fetches === 2) restarted = broker.close().then(() => start(dir, broker.address.port))
     return fetches < 2 ? 'pass' : 'close'
   })
-  const file = join(temporaryFolder(), 'out.ndjson')
+  const file = join(temporaryDir(), 'out.ndjson')
   expect((await runCommand(Export, [...argv, '-o', file])).exitStatus).toBe(0)
   expect(await restarted).toBeDefined()
   const found = readFileSync(file, 'utf8').matchAll(/"value":"(\d+) /g)
@@ -71,7 +71,7 @@ it.each(['ListOffsets', 'Fetch'] as const)(
       if (++requests === 2) process.emit('SIGINT')
       return isDown ? 'close' : 'pass'
     })
-    const file = join(temporaryFolder(), 'out.ndjson')
+    const file = join(temporaryDir(), 'out.ndjson')
     const run = await runCommand(Export, [...argv, '-o', file, '--retry-timeout', '3600'])
     expect(run).toMatchObject({ exitStatus: 1, output: 'Interrupted after 0 records\n' })
     isDown = false
@@ -97,7 +97,7 @@ it.each([
 
 it('without a producer id, append does not repeat a batch that may have arrived', async () => {
   const [broker, argv] = await start()
-  const file = join(temporaryFolder(), 'client.properties')
+  const file = join(temporaryDir(), 'client.properties')
   writeFileSync(file, 'enable.idempotence=false\n')
   broker.intercept('Produce', at(2, 'close-after' as const))
   broker.intercept('Produce', failNext(1, 'NOT_ENOUGH_REPLICAS'))
@@ -133,7 +133,7 @@ it('mirror does not call a topic missing that the user may not see', async () =>
   broker.intercept('Metadata', ({ body }) =>
     body.topics?.length === 1 ? { error: 'TOPIC_AUTHORIZATION_FAILED' } : 'pass',
   )
-  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once', '--keep=0'])
+  const run = await runCommand(Mirror, [temporaryDir(), ...argv, '--once', '--keep=0'])
   expect(run.stderr).toContain('the user is not authorized')
 })
 
@@ -141,7 +141,7 @@ it('mirror names the one broker that is down, and not the addresses that it was 
   const broker = await startBroker({ advertised: { host: '127.0.0.1', port: 1 } })
   onTestFinished(() => broker.close())
   const argv = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--retry-timeout', '0']
-  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once', '--keep=0'])
+  const run = await runCommand(Mirror, [temporaryDir(), ...argv, '--once', '--keep=0'])
   expect(run.exitStatus).toBe(1)
   expect(run.stderr).toMatch(
     /^Note: .*no topics.*\nNote: .*all groups.*\nError: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,

@@ -8,7 +8,7 @@ import Topics from '../../src/commands/topics.ts'
 import type { ApiName } from '../../src/protocol/api-keys.ts'
 import { type Broker, failNext, type Interceptor, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** A log directory and the broker that serves it give the same answers, as far as a broker tells them. */
@@ -127,7 +127,7 @@ it('groups have all but the times of their commits', async () => {
 })
 
 it('metadata has all that a broker tells its clients', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const own = await startBroker({ dir, port: 0, topics: { a: { partitions: 2 } } })
   onTestFinished(() => own.close())
   const { port } = own.address

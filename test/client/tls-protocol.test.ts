@@ -6,14 +6,14 @@ import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
 import Serve from '../../src/commands/serve.ts'
 import Topics from '../../src/commands/topics.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { makeCertificate } from '../support/server/certificate.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { served } from '../support/server/served.ts'
 
 function saved(content: string): string {
-  const file = join(temporaryFolder(), 'file')
+  const file = join(temporaryDir(), 'file')
   writeFileSync(file, content)
   return file
 }
@@ -24,7 +24,7 @@ it.each(['SASL_SSL', 'ssl'])('nothing is sent to %s:// without TLS', async (prot
   let connections = 0
   const address = `${protocol}://127.0.0.1:${await listenForTest(createServer(() => connections++))}`
   const file = ['--command-config', saved('security.protocol=SASL_PLAINTEXT\n')]
-  const dir = join(temporaryFolder(), 'new')
+  const dir = join(temporaryDir(), 'new')
   for (const run of [
     await runCommand(Topics, ['-b', address, ...LOGIN]),
     await runCommand(Read, ['-b', address, '--topic', 't', ...LOGIN, ...file]),
@@ -40,7 +40,7 @@ it.each(['SASL_SSL', 'ssl'])('nothing is sent to %s:// without TLS', async (prot
 })
 
 it('TLS may come from a flag or from the file', async () => {
-  const { cert, key, certFile } = makeCertificate(temporaryFolder())
+  const { cert, key, certFile } = makeCertificate(temporaryDir())
   const broker = await served({ tls: { cert, key } })
   const file = saved(`security.protocol=SSL\nssl.ca.location=${certFile}\n`)
   for (const flags of [

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Cluster } from '../../src/client/cluster.ts'
 import { TopicFetcher } from '../../src/client/topic-fetcher.ts'
-import { TopicPartition } from '../../src/client/topic-partition.ts'
+import { ClusterPartition } from '../../src/client/topic-partition.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 
 const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAg'
@@ -20,7 +20,7 @@ async function fetchFrom(version: number, responses: unknown[], agreedEpoch?: nu
   } as unknown as Cluster
   const leaders = { topicId: TOPIC_ID, partitions: [{ leader: 1, leaderEpoch: 5 }] }
   const { data } = await new TopicFetcher(cluster, 'read_uncommitted').fetch(
-    new TopicPartition(cluster, 'orders', 0, leaders),
+    new ClusterPartition(cluster, 'orders', 0, leaders),
     { offset: 7n, lastEpoch: 3, agreedEpoch },
   )
   expect(data).toEqual(DATA)

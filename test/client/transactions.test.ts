@@ -3,7 +3,7 @@ import Transactions from '../../src/commands/transactions.ts'
 import { type Broker, failNext, startCluster } from '../../src/server/index.ts'
 import { STANDARD_AUTHORIZER } from '../../src/server/security/authorizer.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { callJson } from '../support/protocol/json-requests.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { type Acl, createAcls, SteppedProducer, UNVERIFIED } from '../support/server/hanging.ts'
@@ -155,7 +155,7 @@ it('asks a leader once for all its partitions', async () => {
 })
 
 it('refuses flags that would do nothing', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir })
   const runs = [
     await run(broker, '--execute'),
@@ -301,7 +301,7 @@ describe('with an authorizer', () => {
   })
 
   it('is not misled by an ACL that allows the ids which it makes up', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const brokerConfig = { ...SMALL, 'authorizer.class.name': STANDARD_AUTHORIZER }
     const first = await served({
       dir,

@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Topics from '../../src/commands/topics.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
 import { trustOnSystem } from '../support/system-authority.ts'
 
-const cwd = temporaryFolder()
+const cwd = temporaryDir()
 const at = (name: string) => join(cwd, name)
 const openssl = (line: string) => execFileSync('openssl', line.split(' '), { cwd, stdio: 'pipe' })
 const pemOf = (names: string) =>

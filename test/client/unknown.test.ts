@@ -15,7 +15,7 @@ import Offsets from '../../src/commands/offsets.ts'
 import Topics from '../../src/commands/topics.ts'
 import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { type Broker, failNext, type Intervention } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, numbered, put } from '../support/follower.ts'
 import { newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -148,7 +148,7 @@ test('a failed response to Metadata is no empty catalog', async () => {
 })
 
 test('requests carry the client.id of the file', async () => {
-  const [{ broker, flags }, file] = [await running(), join(temporaryFolder(), 'client.properties')]
+  const [{ broker, flags }, file] = [await running(), join(temporaryDir(), 'client.properties')]
   writeFileSync(file, 'client.id=nightly\n')
   const ids = new Set<string | null>()
   for (const api of ['ApiVersions', 'Fetch'] as const)

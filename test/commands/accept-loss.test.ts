@@ -11,20 +11,20 @@ import Reindex from '../../src/commands/reindex.ts'
 import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const FLAGS = ['--now', '2026-01-01T00:00:00Z', '--config', 'segment.index.bytes=1024']
 const CSV = 'key,value\na,b\n'
 
 /** A log directory with a partition whose log has a damaged batch, and 135 valid records after it. */
-function damagedRoot(): { readonly root: string; readonly dir: string } {
-  const root = temporaryFolder()
-  const dir = join(root, 'ledger-0')
+function damagedLogDir(): { readonly root: string; readonly dir: string } {
+  const logDir = temporaryDir()
+  const dir = join(logDir, 'ledger-0')
   renameSync(copyFixture('damaged/flip-mid-segment/before/ledger-0'), dir)
-  writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
-  return { root, dir }
+  writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
+  return { root: logDir, dir }
 }
 
 type Line = (dir: string, csv: string) => readonly string[]
@@ -54,16 +54,16 @@ describe('valid records that follow damage', () => {
     ['in a script', false],
   ])('%s', (_, terminal) => {
     it.each(COMMANDS)('%s needs consent', async (_, command, line) => {
-      const { root, dir } = damagedRoot()
-      const csv = join(temporaryFolder(), 'records.csv')
+      const { root: logDir, dir } = damagedLogDir()
+      const csv = join(temporaryDir(), 'records.csv')
       writeFileSync(csv, CSV)
-      const before = folderState(root)
+      const before = dirState(logDir)
       const args = [...line(dir, csv), ...FLAGS]
       const refused = await runCommand(command, args, { terminal })
       expect(refused.stderr).toContain('valid records that follow damage: 135 of ledger-0')
       expect(refused.stderr).toMatch(/--from REPLICA.*--salvage.*--accept-loss/)
       expect(refused.exitStatus).toBe(3)
-      expect(folderState(root)).toEqual(before)
+      expect(dirState(logDir)).toEqual(before)
       const accepted = await runCommand(command, [...args, '--accept-loss'], { terminal })
       expect(accepted).toMatchObject({ exitStatus: 0 })
       expect(readdirSync(dir).some((name) => name.startsWith('kafkats-cut-'))).toBe(true)
@@ -73,23 +73,23 @@ describe('valid records that follow damage', () => {
   it.each(COMMANDS.filter(([name]) => /^(recover|truncate|retain|compact)/.test(name)))(
     '%s takes --yes for consent, and its dry run fails without it',
     async (_, command, line) => {
-      const args = [...line(damagedRoot().dir, ''), ...FLAGS]
+      const args = [...line(damagedLogDir().dir, ''), ...FLAGS]
       expect(await runCommand(command, [...args, '--dry-run'])).toMatchObject({ exitStatus: 3 })
       expect(await runCommand(command, [...args, '--yes'])).toMatchObject({ exitStatus: 0 })
     },
   )
 
   it('go with a cut that was to remove them anyway', async () => {
-    const { dir } = damagedRoot()
+    const { dir } = damagedLogDir()
     const run = await runCommand(Truncate, [dir, '--to-offset', '100', ...FLAGS])
     expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
   })
 
   it('are no concern of reindex, which cuts no log', async () => {
-    const { root, dir } = damagedRoot()
-    const before = folderState(root)
+    const { root: logDir, dir } = damagedLogDir()
+    const before = dirState(logDir)
     expect((await runCommand(Reindex, [dir, ...FLAGS])).exitStatus).toBe(3)
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 })
 
@@ -100,19 +100,19 @@ describe('a cut that was asked for', () => {
     ['retain', Retain, ['--config', 'retention.bytes=5000']],
     ['compact', Compact, ['--config', 'cleanup.policy=compact']],
   ])('in a terminal, %s first shows what goes', async (_, command, line) => {
-    const root = temporaryFolder()
-    const dir = join(root, 'ledger-0')
+    const logDir = temporaryDir()
+    const dir = join(logDir, 'ledger-0')
     renameSync(copyFixture('crash/ledger-0'), dir)
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
-    writeFileSync(join(root, 'replication-offset-checkpoint'), '0\n1\nledger 0 300\n')
-    const before = folderState(root)
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
+    writeFileSync(join(logDir, 'replication-offset-checkpoint'), '0\n1\nledger 0 300\n')
+    const before = dirState(logDir)
     const args = [dir, ...line, ...FLAGS]
     const refused = await runCommand(command, args, { terminal: true, stdin: 'n\n' })
     expect(refused).toMatchObject({ exitStatus: 1 })
     expect(refused.stderr).toMatch(
       /(\d+ records would be removed, at offsets|Records: +\d+ -> )[^]*Do it\? \[y\/N\] [^]*nothing was changed/,
     )
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
     const agreed = await runCommand(command, args, { terminal: true, stdin: 'y\n' })
     expect(agreed).toMatchObject({ exitStatus: 0 })
     expect(agreed.stdout).toMatch(/\d+ files changed; --verbose lists/)

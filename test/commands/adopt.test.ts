@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -12,21 +12,21 @@ import { succeeds } from '../support/succeeds.ts'
 it.each([false, true])(
   'keeps the configs of a deleted topic (created again: %s)',
   async (again) => {
-    const [root, saved] = [temporaryFolder(), temporaryFolder()]
+    const [logDir, saved] = [temporaryDir(), temporaryDir()]
     const config = { 'cleanup.policy': 'compact', 'max.message.bytes': '5000' }
-    const broker = await startBroker({ dir: root, topics: { prices: { config } } })
+    const broker = await startBroker({ dir: logDir, topics: { prices: { config } } })
     try {
       await broker.seed('prices', [{ key: 'k', value: 'v' }])
-      cpSync(join(root, 'prices-0'), saved, { recursive: true })
+      cpSync(join(logDir, 'prices-0'), saved, { recursive: true })
       const admin = await adminOf(broker.bootstrapServers.join())
       await admin.deleteTopics({ topics: ['prices'] })
       if (again) await admin.createTopics({ topics: [{ topic: 'prices' }] })
     } finally {
       await broker.close()
     }
-    const deleted = join(root, `prices-0.${'a'.repeat(32)}-delete`)
+    const deleted = join(logDir, `prices-0.${'a'.repeat(32)}-delete`)
     cpSync(saved, deleted, { recursive: true })
-    const json = await succeeds(Adopt, deleted, '--into', temporaryFolder(), '--json')
+    const json = await succeeds(Adopt, deleted, '--into', temporaryDir(), '--json')
     expect(JSON.parse(json)).toMatchObject({ topics: [{ config, hadUnknownConfig: false }] })
   },
 )
@@ -35,7 +35,7 @@ it('claims no compaction that it has not found, and names chown only as root', a
   const run = await runCommand(Adopt, [
     copyFixture('broker-4.1.0/keyed-0'),
     '--into',
-    temporaryFolder(),
+    temporaryDir(),
   ])
   expect(run.stdout).toContain('compaction is off')
   expect(run.stdout.includes('chown -R')).toBe(process.getuid?.() === 0)

@@ -9,12 +9,12 @@ import { lineRecords } from '../../src/formats/input/formats.ts'
 import { Input } from '../../src/formats/input/input.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { kept } from '../support/input.ts'
 import { runCommand } from '../support/run-command.ts'
 
 function fileOf(content: string | Buffer, name = 'file'): string {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, content)
   return path
 }
@@ -29,7 +29,7 @@ interface Appended {
 }
 
 async function append(argv: readonly string[], stdin = ''): Promise<Appended> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const { exitStatus, stderr } = await runCommand(Append, [dir, ...argv], { stdin })
   const lines = (await runCommand(Read, [dir, '--json'])).stdout.split('\n').slice(0, -1)
   const records = lines.map((line) => JSON.parse(line) as { key: unknown; value: unknown })
@@ -147,7 +147,7 @@ describe('several files', () => {
     const argv = [`--input=${input}`, ...['b', 'a', 'c'].map((value) => fileOf(contentOf(value)))]
     expect((await append(argv)).values).toEqual(['b', 'a', 'c'])
     const cut = input === 'whole' ? [] : [fileOf(gzipSync('x'.repeat(1e6)).subarray(0, -4))]
-    for (const bad of [temporaryFolder(), join(temporaryFolder(), 'missing'), ...cut]) {
+    for (const bad of [temporaryDir(), join(temporaryDir(), 'missing'), ...cut]) {
       const { exitStatus, dir } = await append([...argv, bad])
       expect([exitStatus > 0, existsSync(dir)]).toEqual([true, false])
     }
@@ -175,7 +175,7 @@ describe('several files', () => {
   })
 
   it('go to a cluster', async () => {
-    const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+    const broker = await startBroker({ dir: temporaryDir(), port: 0 })
     onTestFinished(() => broker.close())
     const topic = [`--bootstrap-server=127.0.0.1:${broker.address.port}`, '--topic=t']
     await runCommand(Append, [...topic, fileOf('a', 'part-0'), fileOf('b', 'part-1')])

@@ -11,28 +11,36 @@ import { partitionForKey } from '../../src/records/murmur2.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`)
 const LINES = KEYS.map((key) => `${key}:v\n`).join('')
 
-async function keysOf(root: string, partition: number): Promise<string[]> {
-  const argv = [root, '--topic', 'orders', '--partition', String(partition), '--template', '%k\\n']
+async function keysOf(logDir: string, partition: number): Promise<string[]> {
+  const argv = [
+    logDir,
+    '--topic',
+    'orders',
+    '--partition',
+    String(partition),
+    '--template',
+    '%k\\n',
+  ]
   return (await runCommand(Read, argv)).stdout.split('\n').filter((key) => key !== '')
 }
 
 describe('append to a topic of a root', () => {
   test('names adopt, and not --partitions, for a topic that the metadata log lacks', async () => {
-    const root = join(temporaryFolder(), 'data')
-    cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
-    const { exitStatus, stderr } = await runCommand(Append, [root, '--topic=new', '--value=a'])
+    const logDir = join(temporaryDir(), 'data')
+    cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
+    const { exitStatus, stderr } = await runCommand(Append, [logDir, '--topic=new', '--value=a'])
     expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('kafkats adopt')])
     expect(stderr).not.toContain('--partitions')
   })
 
   test('gives a new topic the partitions of its input, and says that it has created it', async () => {
-    const at = (name: string) => join(folder, name)
-    const folder = temporaryFolder()
+    const at = (name: string) => join(dir, name)
+    const dir = temporaryDir()
     const lines = { stdin: LINES }
     await runCommand(Append, [at('old'), '--topic=t', '--partitions=3', '-K:'], lines)
     await runCommand(Export, [at('old'), '-o', at('t.csv')])
@@ -51,47 +59,47 @@ describe('append to a topic of a root', () => {
   })
 
   test('puts each key where producers do, in a new topic and an existing one', async () => {
-    const root = join(temporaryFolder(), 'data')
-    const argv = [root, '--topic', 'orders', '-K', ':']
+    const logDir = join(temporaryDir(), 'data')
+    const argv = [logDir, '--topic', 'orders', '-K', ':']
     const first = await runCommand(Append, [...argv, '--partitions', '7'], { stdin: 'abc:v\n' })
     expect(first.stdout).toMatch(/^orders-4: 1 record in 1 batch/)
-    expect(readdirSync(root)).toHaveLength(7)
+    expect(readdirSync(logDir)).toHaveLength(7)
     expect((await runCommand(Append, argv, { stdin: LINES })).exitStatus).toBe(0)
     for (let partition = 0; partition < 7; partition++) {
       const here = ['abc', ...KEYS].filter(
         (key) => partitionForKey(Buffer.from(key), 7) === partition,
       )
-      expect(await keysOf(root, partition)).toEqual(here)
+      expect(await keysOf(logDir, partition)).toEqual(here)
     }
     const fewer = await runCommand(Append, [...argv, '--partitions', '3'], { stdin: LINES })
     expect(fewer.stderr).toContain('orders has 7 partitions, and cannot have fewer')
   })
 
   test('in a log directory the clean marker comes back, and one partition can be named', async () => {
-    const root = join(temporaryFolder(), 'root')
-    cpSync(`${FIXTURES}/broker-4.1.0`, root, { recursive: true })
-    const files = readdirSync(root, { recursive: false })
-    const argv = [root, '--topic', 'keyed', '-K', ':']
+    const logDir = join(temporaryDir(), 'root')
+    cpSync(`${FIXTURES}/broker-4.1.0`, logDir, { recursive: true })
+    const files = readdirSync(logDir, { recursive: false })
+    const argv = [logDir, '--topic', 'keyed', '-K', ':']
     expect(await runCommand(Append, argv, { stdin: LINES })).toMatchObject({ exitStatus: 0 })
     const one = await runCommand(Append, [...argv, '--partition', '2'], { stdin: 'a:b\n' })
     expect(one.stdout).toMatch(/^1 record /)
-    expect(readdirSync(root, { recursive: false })).toEqual(files)
+    expect(readdirSync(logDir, { recursive: false })).toEqual(files)
   })
 })
 
 test.each(['csv', 'ndjson', 'parquet'])(
   'an export of a root as %s goes back to its partitions',
   async (format) => {
-    const folder = temporaryFolder()
-    const [file, copy] = [join(folder, `all.${format}`), join(folder, 'copy')]
-    const root = `${FIXTURES}/broker-4.1.0`
-    await runCommand(Export, [root, '--topic', 'keyed', '--output', file])
+    const dir = temporaryDir()
+    const [file, copy] = [join(dir, `all.${format}`), join(dir, 'copy')]
+    const logDir = `${FIXTURES}/broker-4.1.0`
+    await runCommand(Export, [logDir, '--topic', 'keyed', '--output', file])
     expect(await runCommand(Import, [copy, file])).toMatchObject({ stderr: '', exitStatus: 0 })
     const lines = async (path: string): Promise<string> => {
       const argv = [path, '--topic', 'keyed', '--template', '%t-%p %T %k=%s %h\\n']
       return (await runCommand(Read, argv)).stdout
     }
-    expect(await lines(copy)).toBe(await lines(root))
+    expect(await lines(copy)).toBe(await lines(logDir))
   },
 )
 
@@ -102,23 +110,23 @@ test.each([
   ['a.b-', 'a.b-0'],
   ['orders20260131', 'orders20260131-0'],
 ])('import into %s of a log directory asks whether %s is meant', async (name, meant) => {
-  const folder = temporaryFolder()
-  writeFileSync(join(folder, 'recovery-point-offset-checkpoint'), '0\n0\n')
-  const run = await runCommand(Import, [join(folder, name), '--json'], { stdin: '{"value":"x"}' })
+  const dir = temporaryDir()
+  writeFileSync(join(dir, 'recovery-point-offset-checkpoint'), '0\n0\n')
+  const run = await runCommand(Import, [join(dir, name), '--json'], { stdin: '{"value":"x"}' })
   expect(run.exitStatus).toBe(2)
   expect(JSON.parse(run.stdout)).toMatchObject({
     error: {
-      message: `${join(folder, name)} is not named like a partition directory, such as orders-0`,
-      hint: `is ${join(folder, meant)} meant?`,
+      message: `${join(dir, name)} is not named like a partition directory, such as orders-0`,
+      hint: `is ${join(dir, meant)} meant?`,
     },
   })
-  expect(readdirSync(folder)).toEqual(['recovery-point-offset-checkpoint'])
+  expect(readdirSync(dir)).toEqual(['recovery-point-offset-checkpoint'])
 })
 
 test('import into a directory of partitions asks for the topic', async () => {
-  const folder = temporaryFolder()
-  await runCommand(Append, [join(folder, 'orders-0')], { stdin: 'x' })
-  const run = await runCommand(Import, [folder], { stdin: '{"value":"x"}' })
+  const dir = temporaryDir()
+  await runCommand(Append, [join(dir, 'orders-0')], { stdin: 'x' })
+  const run = await runCommand(Import, [dir], { stdin: '{"value":"x"}' })
   expect(run.exitStatus).toBe(2)
   expect(run.stderr.replaceAll(/\s+/g, ' ')).toContain(
     'give --topic, or the directory of one partition',
@@ -130,19 +138,19 @@ test.each([
   ['a topic that it does not know', ['', '--topic', 'new', '--partitions', '2'], 'new-0'],
   ['a further partition', ['', '--topic', 'keyed', '--partitions', '5'], 'keyed-4'],
 ])('what a broker would not serve is refused: %s', async (_, [name = '', ...flags], unlisted) => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
-  const before = readdirSync(root)
-  const run = await runCommand(Append, [join(root, name), ...flags], { stdin: 'a\n' })
-  expect([run.exitStatus, readdirSync(root)]).toEqual([2, before])
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
+  const before = readdirSync(logDir)
+  const run = await runCommand(Append, [join(logDir, name), ...flags], { stdin: 'a\n' })
+  expect([run.exitStatus, readdirSync(logDir)]).toEqual([2, before])
   expect(run.stderr).toMatch(new RegExp(`does not list ${unlisted}.*kafkats\\sadopt`, 's'))
-  const known = await runCommand(Append, [join(root, 'keyed-0')], { stdin: 'a\n' })
+  const known = await runCommand(Append, [join(logDir, 'keyed-0')], { stdin: 'a\n' })
   expect([known.exitStatus, known.stderr]).toEqual([0, ''])
 })
 
 test('an export of a whole log directory becomes a directory that can be served', async () => {
-  const file = join(temporaryFolder(), 'all.ndjson')
-  const copy = join(temporaryFolder(), 'copy')
+  const file = join(temporaryDir(), 'all.ndjson')
+  const copy = join(temporaryDir(), 'copy')
   const topics = ['--topic=.*', '--topic=__cluster_metadata,__consumer_offsets']
   await runCommand(Export, [join(FIXTURES, 'share-groups'), ...topics, '-o', file])
   const run = await runCommand(Import, [copy, file])
@@ -158,14 +166,14 @@ test('an export of a whole log directory becomes a directory that can be served'
 })
 
 test('a directory that has only been formatted takes a topic by the command of the hint', async () => {
-  const [root, elsewhere] = [temporaryFolder(), temporaryFolder()]
+  const [logDir, elsewhere] = [temporaryDir(), temporaryDir()]
   for (const name of ['meta.properties', 'bootstrap.checkpoint'])
-    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name))
+    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name))
   const flags = ['--topic', 'new', '--partitions', '2', '--value', 'a']
-  const { exitStatus, stderr } = await runCommand(Append, [root, ...flags])
-  expect([exitStatus, readdirSync(root).length]).toEqual([2, 2])
+  const { exitStatus, stderr } = await runCommand(Append, [logDir, ...flags])
+  expect([exitStatus, readdirSync(logDir).length]).toEqual([2, 2])
   expect(stderr).toContain('kafkats adopt DIR --into')
   await runCommand(Append, [elsewhere, ...flags])
-  expect((await runCommand(Adopt, [elsewhere, '--into', root])).exitStatus).toBe(0)
-  expect((await runCommand(Append, [root, ...flags])).exitStatus).toBe(0)
+  expect((await runCommand(Adopt, [elsewhere, '--into', logDir])).exitStatus).toBe(0)
+  expect((await runCommand(Append, [logDir, ...flags])).exitStatus).toBe(0)
 })

@@ -5,13 +5,13 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
-const newLog = (): string => join(temporaryFolder(), 'stock-0')
+const newLog = (): string => join(temporaryDir(), 'stock-0')
 
 function fileOf(contents: string | Buffer, name = 'input'): string {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, contents)
   return path
 }
@@ -87,7 +87,7 @@ describe('a file that is not lines', async () => {
   const source = newLog()
   await runCommand(Append, [source, '--value', 'a', '--value', 'b'])
   async function exported(format: string): Promise<Buffer> {
-    const path = join(temporaryFolder(), `out.${format}`)
+    const path = join(temporaryDir(), `out.${format}`)
     await runCommand(Export, [source, '-o', path])
     return readFileSync(path)
   }
@@ -131,7 +131,7 @@ test.each([
   const source = newLog()
   const stdin = 'test:abcd\n'.repeat(100)
   await runCommand(Append, [source, '-K:', '-H', 'by=cafe'], { stdin })
-  const [file, imported, piped] = [join(temporaryFolder(), 'out.json'), newLog(), newLog()]
+  const [file, imported, piped] = [join(temporaryDir(), 'out.json'), newLog(), newLog()]
   expect((await runCommand(Export, [source, '-o', file, ...flags])).stderr).not.toContain('import')
   expect((await runCommand(Import, [imported, file])).stderr).toBe('')
   const { stdout } = await runCommand(Read, [source, '--json', ...flags])

@@ -5,7 +5,7 @@ import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../support/schema-log.ts'
 
@@ -183,13 +183,13 @@ describe('with _schemas', () => {
   )
 
   test('a subject, a version, a file and another log directory give their ids', async () => {
-    const { root, dir, schema } = await orders()
-    const other = join(temporaryFolder(), 'orders-0')
+    const { root: logDir, dir, schema } = await orders()
+    const other = join(temporaryDir(), 'orders-0')
     for (const words of [
       [dir, '--value-subject', 'orders-value'],
-      [root, '--topic', 'orders', '--value-subject', 'orders-value@1'],
+      [logDir, '--topic', 'orders', '--value-subject', 'orders-value@1'],
       [dir, '--value-schema', schema],
-      [other, '--value-schema', root],
+      [other, '--value-schema', logDir],
     ])
       await runCommand(Append, [...words, '--value', '{"id":1}'])
     expect(await hexOf(dir)).toBe('000000000202 000000000102 000000000102 ')

@@ -8,7 +8,7 @@ import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { useFakeTimers } from '../support/fake-timers.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../support/schema-log.ts'
 
@@ -17,7 +17,7 @@ const stdin = LINES.join('\n')
 const SEGMENT = '00000000000000000000.log'
 
 function fileOf(name: string, text: string): string {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, text)
   return path
 }
@@ -26,7 +26,7 @@ function fileOf(name: string, text: string): string {
 async function batchesOfTwo(): Promise<string[]> {
   const files = []
   for (let at = 0; at < LINES.length; at += 2) {
-    const dir = join(temporaryFolder(), 'from-0')
+    const dir = join(temporaryDir(), 'from-0')
     await runCommand(Append, [dir, ...LINES.slice(at, at + 2).flatMap((it) => ['--value', it])])
     files.push(join(dir, SEGMENT))
   }
@@ -34,18 +34,21 @@ async function batchesOfTwo(): Promise<string[]> {
 }
 
 /** The records in the partition directories of a log directory, while a command writes them. */
-function recordsIn(root: string): number {
-  const files = readdirSync(root).map((name) => join(root, name, SEGMENT))
+function recordsIn(logDir: string): number {
+  const files = readdirSync(logDir).map((name) => join(logDir, name, SEGMENT))
   const batches = files.filter(existsSync).flatMap((file) => [...batchesIn(readFileSync(file))])
   return batches.reduce((sum, { count }) => sum + count, 0)
 }
 
 const TARGETS = {
-  folder(root = temporaryFolder()) {
-    return { target: [join(root, 't-0')], written: () => recordsIn(root) }
+  folder(logDir = temporaryDir()) {
+    return { target: [join(logDir, 't-0')], written: () => recordsIn(logDir) }
   },
-  root(root = temporaryFolder()) {
-    return { target: [root, '--topic', 't', '--partitions', '2'], written: () => recordsIn(root) }
+  root(logDir = temporaryDir()) {
+    return {
+      target: [logDir, '--topic', 't', '--partitions', '2'],
+      written: () => recordsIn(logDir),
+    }
   },
   async cluster() {
     const broker = await startBroker({ topics: { t: { partitions: 2 } } })
@@ -96,14 +99,14 @@ test.each(CASES)(
 )
 
 test('a schema encodes the same values with and without a limit', async () => {
-  const { root } = new SchemaLog('avro', avroRecord({ id: 'int' }))
+  const { root: logDir } = new SchemaLog('avro', avroRecord({ id: 'int' }))
   const schema = JSON.stringify(avroRecord({ id: 'int' }))
   const key = { keytype: 'SCHEMA', subject: 's', version: 1, magic: 1 }
   const value = { subject: 's', version: 1, id: 1, schema }
   const record = ['--key', JSON.stringify(key), '--value', JSON.stringify(value)]
-  await runCommand(Append, [join(root, '_schemas-0'), ...record])
+  await runCommand(Append, [join(logDir, '_schemas-0'), ...record])
   const lines = Array.from({ length: 300 }, (_, id) => `{"id":${id}}\n`).join('')
-  const dir = join(root, 'limited-0')
+  const dir = join(logDir, 'limited-0')
   await runCommand(Append, [dir, '--value-subject', 's', '--throughput', '5000'], { stdin: lines })
   const read = await runCommand(Read, [dir, '--value-decoder', 'avro', '--template', '%s\\n'])
   expect(read.stdout).toBe(lines)
@@ -111,7 +114,7 @@ test('a schema encodes the same values with and without a limit', async () => {
 
 test('--throughput -1 writes the same bytes as no limit', async () => {
   const segmentOf = async (flags: string[]) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await runCommand(Append, [dir, '--now', '1000', ...flags], { stdin })
     return readFileSync(join(dir, SEGMENT))
   }

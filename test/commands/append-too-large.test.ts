@@ -5,7 +5,7 @@ import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import { startBroker } from '../../src/server/index.ts'
 import type { ErrorJson } from '../../src/sources/error-json.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LIMIT = '--config=max.message.bytes=20000'
@@ -23,11 +23,11 @@ it.each([
   ['--format=csv', Import, ['value', '"two', 'lines"', ...VALUES.slice(3)]],
   ['--format=console', Import, VALUES.map((value) => `CreateTime:1767225600000\t${value}`)],
 ])('with %s, every destination names the line that is too large', async (flag, command, lines) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const file = join(dir, 'input')
   writeFileSync(file, lines.join('\n'))
   const brokerConfig = { 'message.max.bytes': '20000', 'num.partitions': '3' }
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0, brokerConfig })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0, brokerConfig })
   onTestFinished(() => broker.close())
   for (const to of [
     [join(dir, 'a-0'), LIMIT],
@@ -43,7 +43,7 @@ it.each([
 })
 
 it('names the position of an encoded batch that is too large', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await runCommand(Append, [join(dir, 'a-0')], { stdin: `a\n${VALUES[4710]}` })
   const file = join(dir, 'a-0', `${'0'.repeat(20)}.log`)
   const error = await refusal(Append, [
@@ -57,6 +57,6 @@ it('names the position of an encoded batch that is too large', async () => {
 })
 
 it('names an invalid record', async () => {
-  const argv = [join(temporaryFolder(), 'a-0'), '--value=a', '--config=cleanup.policy=compact']
+  const argv = [join(temporaryDir(), 'a-0'), '--value=a', '--config=cleanup.policy=compact']
   expect((await refusal(Append, argv)).message).toMatch(/^value 1: the record has no key/)
 })

@@ -6,10 +6,10 @@ import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { appendText } from '../../src/render/append-text.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
-const newPartition = (): string => join(temporaryFolder(), 'orders-0')
+const newPartition = (): string => join(temporaryDir(), 'orders-0')
 
 test.each([
   ['--key a --value 1', 'not read\n', [['a', '1']]],

@@ -6,7 +6,7 @@ import Read from '../../src/commands/read.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runs } from '../support/part.ts'
 
 const bytes = fc.oneof(
@@ -56,9 +56,9 @@ test('read --format ndjson | append --input ndjson loses nothing', async () => {
       fc.array(record, { maxLength: 12 }),
       encodings,
       async (records, { encoding, key }) => {
-        const folder = temporaryFolder()
-        const source = join(folder, 'source-0')
-        const target = join(folder, 'target-0')
+        const dir = temporaryDir()
+        const source = join(dir, 'source-0')
+        const target = join(dir, 'target-0')
         const log = Log.open(source, { now: () => 1000n, config: limits })
         for (const { timestamp, ...input } of records) {
           const builder = new BatchBuilder()

@@ -28,7 +28,7 @@ import { readOffsetCheckpoint } from '../../src/storage/checkpoints/offset-check
 import { FIXTURES } from '../support/fixtures.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -36,7 +36,7 @@ const SEGMENT = '00000000000000000000.log'
 const LZ4 = join(FIXTURES, 'broker-4.1.0/orders-lz4-0')
 
 function newDir(name = 'orders-0'): string {
-  return join(temporaryFolder(), 'data', name)
+  return join(temporaryDir(), 'data', name)
 }
 
 function append(
@@ -118,7 +118,7 @@ describe('lines', () => {
   })
 
   test('from a file, and not from a directory or nothing', async () => {
-    const path = join(temporaryFolder(), 'input.txt')
+    const path = join(temporaryDir(), 'input.txt')
     writeFileSync(path, 'x\ny\n')
     const dir = newDir()
     expect(await appendJson(dir, [path])).toEqual({
@@ -133,7 +133,7 @@ describe('lines', () => {
     })
     const missing = newDir()
     expect((await append(missing, ['/nowhere.txt'])).exitStatus).toBe(1)
-    expect((await append(missing, [temporaryFolder()])).exitStatus).toBe(2)
+    expect((await append(missing, [temporaryDir()])).exitStatus).toBe(2)
     expect(existsSync(missing)).toBe(false)
   })
 
@@ -483,7 +483,7 @@ describe('a failure before anything is accepted', () => {
   ]
 
   test.each(failures)('%s leaves nothing of a new directory', async (_, argv, stdin) => {
-    const base = temporaryFolder()
+    const base = temporaryDir()
     const run = await append(join(base, 'data', 'deeper', 'orders-0'), argv, stdin)
     expect(run.exitStatus).toBe(1)
     expect(readdirSync(base)).toEqual([])
@@ -498,21 +498,21 @@ describe('a failure before anything is accepted', () => {
   })
 
   test('in a log directory the root is as before', async () => {
-    const root = temporaryFolder()
-    writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
-    await append(join(root, 'kept-0'), [], 'a\n')
-    writeFileSync(join(root, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":5}')
+    const logDir = temporaryDir()
+    writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
+    await append(join(logDir, 'kept-0'), [], 'a\n')
+    writeFileSync(join(logDir, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":5}')
     const files = (): string[][] =>
-      readdirSync(root, { recursive: true, withFileTypes: true })
+      readdirSync(logDir, { recursive: true, withFileTypes: true })
         .filter((entry) => entry.isFile())
         .map((entry) => join(entry.parentPath, entry.name))
         .sort()
         .map((path) => [path, readFileSync(path, 'latin1')])
     const before = files()
-    const run = await append(join(root, 'new-0'), ['--input', 'ndjson'], '{"vlaue":"a"}\n')
+    const run = await append(join(logDir, 'new-0'), ['--input', 'ndjson'], '{"vlaue":"a"}\n')
     expect(run.exitStatus).toBe(1)
     expect(files()).toEqual(before)
-    expect(existsSync(join(root, 'new-0'))).toBe(false)
+    expect(existsSync(join(logDir, 'new-0'))).toBe(false)
   })
 
   test('what was accepted keeps the directory', async () => {
@@ -526,19 +526,19 @@ describe('a failure before anything is accepted', () => {
 
 describe('refusals', () => {
   test('a directory that is not named like a partition, in a log directory', async () => {
-    const root = temporaryFolder()
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
+    const logDir = temporaryDir()
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
     for (const name of [
       'orders',
       'or ders-0',
       'orders-x',
       'a-0.0123456789abcdef0123456789abcdef-delete',
     ]) {
-      const dir = join(root, name)
+      const dir = join(logDir, name)
       expect((await append(dir, [], 'x')).exitStatus).toBe(2)
       expect(existsSync(dir)).toBe(false)
     }
-    const file = join(temporaryFolder(), 'x-0')
+    const file = join(temporaryDir(), 'x-0')
     writeFileSync(file, '')
     expect((await append(file, [], 'x')).exitStatus).toBe(2)
   })
@@ -587,15 +587,15 @@ describe('refusals', () => {
     const run = await append('/sys/orders-0', [], 'x')
     expect(run).toMatchObject({ exitStatus: 1, stdout: '' })
     expect(run.stderr).toMatch(/^Error: cannot create directory \/sys\/orders-0/)
-    const file = join(temporaryFolder(), 'file')
+    const file = join(temporaryDir(), 'file')
     writeFileSync(file, '')
     expect((await append(join(file, 'orders-0'), [], 'x')).exitStatus).toBe(1)
   })
 })
 
 describe('in a log directory', () => {
-  const root = (marker?: string): { root: string; dir: string } => {
-    const path = temporaryFolder()
+  const logDir = (marker?: string): { root: string; dir: string } => {
+    const path = temporaryDir()
     writeFileSync(join(path, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=x\n')
     if (marker !== undefined) writeFileSync(join(path, '.kafka_cleanshutdown'), marker)
     return { root: path, dir: join(path, 'orders-0') }
@@ -604,7 +604,7 @@ describe('in a log directory', () => {
     readOffsetCheckpoint(diskFileSystem, join(path, 'recovery-point-offset-checkpoint'))
 
   test('the recovery point follows, and the clean marker is as before', async () => {
-    const { root: path, dir } = root('{"version":0,"brokerEpoch":42}')
+    const { root: path, dir } = logDir('{"version":0,"brokerEpoch":42}')
     writeFileSync(join(path, 'recovery-point-offset-checkpoint'), '0\n1\nother 3 17\n')
     expect((await append(dir, [], 'a\nb\n')).exitStatus).toBe(0)
     expect(recoveryPoints(path)).toEqual(
@@ -626,21 +626,21 @@ describe('in a log directory', () => {
   })
 
   test('without a marker none is created', async () => {
-    const { root: path, dir } = root()
+    const { root: path, dir } = logDir()
     expect((await append(dir, ['--fsync', 'never'], 'a\n')).exitStatus).toBe(0)
     expect(existsSync(join(path, '.kafka_cleanshutdown'))).toBe(false)
     expect(recoveryPoints(path).get('orders-0')).toBe(1n)
   })
 
   test('a refusal leaves it clean, too', async () => {
-    const { root: path, dir } = root('{}')
+    const { root: path, dir } = logDir('{}')
     const run = await append(dir, ['--config', 'max.message.bytes=100'], 'x'.repeat(200))
     expect(run.exitStatus).toBe(1)
     expect(readFileSync(join(path, '.kafka_cleanshutdown'), 'utf8')).toBe('{}')
   })
 
   test('the log start is that of the checkpoint', async () => {
-    const { root: path, dir } = root('{}')
+    const { root: path, dir } = logDir('{}')
     await append(dir, ['--batch-size', '1'], 'a\nb\nc\n')
     writeFileSync(join(path, 'log-start-offset-checkpoint'), '0\n1\norders 0 2\n')
     await append(dir, [], 'd\n')
@@ -648,7 +648,7 @@ describe('in a log directory', () => {
   })
 
   test('a lock file without a clean marker is a broker, unless its OS lock can be had', async () => {
-    const { root: path, dir } = root()
+    const { root: path, dir } = logDir()
     const lock = join(path, '.lock')
     writeFileSync(lock, '')
     const fd = openSync(lock, 'r+')
@@ -663,7 +663,7 @@ describe('in a log directory', () => {
   })
 
   test('damage that a clean marker hides is kept, too', async () => {
-    const { root: path, dir } = root('{}')
+    const { root: path, dir } = logDir('{}')
     await append(dir, ['--batch-size', '1'], 'a\nb\nc\n')
     const log = join(dir, SEGMENT)
     const bytes = readFileSync(log)
@@ -677,7 +677,7 @@ describe('in a log directory', () => {
   })
 
   test('another partition of the root is being written', async () => {
-    const { root: path, dir } = root('{}')
+    const { root: path, dir } = logDir('{}')
     const { PartitionWriter } = await import('../../src/storage/writer/partition-writer.ts')
     const other = PartitionWriter.open(join(path, 'other-0'))
     expect((await append(dir, [], 'x')).exitStatus).toBe(1)
@@ -688,16 +688,16 @@ describe('in a log directory', () => {
 })
 
 describe('a symbolic link', () => {
-  function root(): string {
-    const dir = temporaryFolder()
+  function logDir(): string {
+    const dir = temporaryDir()
     writeFileSync(join(dir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
     return dir
   }
 
   test('to a partition of a log directory is that partition, and the checkpoint of the root follows', async () => {
-    const dir = root()
+    const dir = logDir()
     await append(join(dir, 'orders-0'), [], 'a\n')
-    const link = join(temporaryFolder(), 'other-0')
+    const link = join(temporaryDir(), 'other-0')
     symlinkSync(join(dir, 'orders-0'), link)
     expect(await append(link, [], 'b\n')).toMatchObject({ exitStatus: 0 })
     const checkpoint = join(dir, 'recovery-point-offset-checkpoint')
@@ -705,8 +705,8 @@ describe('a symbolic link', () => {
   })
 
   test('out of a log directory is followed when asked for, also after a crash', async () => {
-    const dir = root()
-    const target = join(temporaryFolder(), 'elsewhere')
+    const dir = logDir()
+    const target = join(temporaryDir(), 'elsewhere')
     const link = join(dir, 'orders-0')
     mkdirSync(target)
     symlinkSync(target, link)

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { afterEach, expect, it, vi } from 'vitest'
 import BenchWrite from '../../src/commands/bench/write.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const [EXT4, TMPFS] = [0xef53, 0x01021994]
@@ -16,7 +16,7 @@ afterEach(() => {
 
 /** Gives the benchmark a `TMPDIR` of its own, on a file system of this type and free space. */
 function temporaryOn(type: number, freeBytes = 1024 * MIB): string {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const name of ['TMPDIR', 'TEMP']) vi.stubEnv(name, dir)
   const stats = { type, bsize: 1, bavail: freeBytes } as fs.StatsFs
   vi.spyOn(fs, 'statfsSync').mockImplementation(() => stats)

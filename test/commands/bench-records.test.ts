@@ -11,8 +11,8 @@ import type { BenchResult } from '../../src/operations/bench/run.ts'
 import { Source } from '../../src/sources/locate/source.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -37,7 +37,7 @@ describe.each(['--from=records', '--from=batches'])('%s', (from) => {
   it.each(['broker-4.1.0/payments-0', 'broker-4.1.0/compacted-0', 'legacy/v0-gzip-0'])(
     'replays the records of %s, and begins again',
     async (name) => {
-      const [log, dir] = [join(FIXTURES, name), temporaryFolder()]
+      const [log, dir] = [join(FIXTURES, name), temporaryDir()]
       const template = '%K %k %S %s %h'
       const records = await printed(log, template)
       const expected = [...records, ...records.slice(0, 7)]
@@ -52,7 +52,7 @@ describe.each(['--from=records', '--from=batches'])('%s', (from) => {
   })
 
   it('writes all keys, and the headers', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const flags = '--keys=9000 --header=a=b --header=c --records=9001 --record-size=1'
     await measured(from, ...flags.split(' '), `--dir=${dir}`)
     const records = await printed(join(dir, 'bench-0'), '%k %h', 9001)
@@ -70,7 +70,7 @@ it.each(['orders-zstd-0', 'payments-0', 'appendtime-0', 'compacted-0'])(
     )) {
       const argv = [
         join(ROOT, name),
-        join(temporaryFolder(), name),
+        join(temporaryDir(), name),
         `--compression=${config.compression}`,
         '--json',
       ]
@@ -98,7 +98,7 @@ it.each([
   ['zstd none', ['none']],
   ['zstd zstd zstd', []],
 ])('notes the other codecs after the first batch of a log with %s', async (codecs, others) => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   for (const codec of codecs.split(' '))
     await runCommand(Append, [dir, `--compression=${codec}`, '--value=v'])
   for (const path of [dir, join(dir, `${'0'.repeat(20)}.log`)]) {
@@ -114,8 +114,8 @@ it.each([
 
 it('refuses what it cannot replay, and never changes the log', async () => {
   const log = copyFixture('broker-4.1.0/keyed-0')
-  const before = folderBytes(log)
-  const empty = join(temporaryFolder(), `${'0'.repeat(20)}.log`)
+  const before = dirBytes(log)
+  const empty = join(temporaryDir(), `${'0'.repeat(20)}.log`)
   writeFileSync(empty, '')
   for (const [status, ...argv] of [
     [0, log],
@@ -129,11 +129,11 @@ it('refuses what it cannot replay, and never changes the log', async () => {
     const run = await runCommand(BenchWrite, [...argv, '--records=1', '--rounds=1'])
     expect(run.exitStatus, run.stderr).toBe(status)
   }
-  expect(folderBytes(log)).toEqual(before)
+  expect(dirBytes(log)).toEqual(before)
 })
 
 it('compares a run that has keys and headers with one that has none', async () => {
-  const [a, b] = [join(temporaryFolder(), 'a'), join(temporaryFolder(), 'b')]
+  const [a, b] = [join(temporaryDir(), 'a'), join(temporaryDir(), 'b')]
   writeFileSync(a, JSON.stringify(await measured('--records=9')))
   writeFileSync(b, JSON.stringify(await measured('--records=9', '--keys=3', '--header=a=b')))
   const { stdout } = await runCommand(Bench, ['--compare', a, b])

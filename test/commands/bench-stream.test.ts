@@ -2,17 +2,17 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import BenchStream from '../../src/commands/bench/stream.ts'
-import { BenchFolder } from '../../src/operations/bench/folder.ts'
+import { BenchDir } from '../../src/operations/bench/folder.ts'
 import { availableMethods, type StreamBenchResult } from '../../src/operations/bench/stream.ts'
 import { openDescriptors } from '../support/descriptors.ts'
 import { needLinux } from '../support/linux.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const SMALL = ['--size', '300KiB', '--rounds', '2']
 
 it('measures every method, over TCP and unix sockets, with both kinds of readers', async () => {
-  const dir = join(temporaryFolder(), 'new')
+  const dir = join(temporaryDir(), 'new')
   const tcp = await runCommand(BenchStream, [...SMALL, '--dir', dir, '--json'])
   expect(tcp.exitStatus).toBe(0)
   const results = JSON.parse(tcp.stdout) as StreamBenchResult[]
@@ -42,9 +42,9 @@ it('measures every method, over TCP and unix sockets, with both kinds of readers
 
 it('closes the segments before their directory is removed, as Windows needs', async () => {
   needLinux()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const open: string[][] = []
-  const close = vi.spyOn(BenchFolder.prototype, 'close').mockImplementation(() => {
+  const close = vi.spyOn(BenchDir.prototype, 'close').mockImplementation(() => {
     open.push(openDescriptors().filter((descriptor) => descriptor.includes(dir)))
   })
   onTestFinished(() => close.mockRestore())
@@ -72,7 +72,7 @@ it('shows a table with bars that fits', async () => {
 })
 
 it('refuses a directory that is not empty, and nothing to measure', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await runCommand(BenchStream, [...SMALL, '--dir', dir, '--method', 'copy'])
   expect((await runCommand(BenchStream, [...SMALL, '--dir', dir])).exitStatus).toBe(2)
   expect((await runCommand(BenchStream, ['--size', '0'])).exitStatus).toBe(2)

@@ -9,13 +9,13 @@ import Read from '../../src/commands/read.ts'
 import { readPayload } from '../../src/operations/bench/payload.ts'
 import type { BenchResult } from '../../src/operations/bench/run.ts'
 import { compress, COMPRESSION_TYPES, usesLevel } from '../../src/records/compression.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const TEXT = 'a\nZürich\nthe third \n'
 
 function fileOf(content: string | Buffer): string {
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   writeFileSync(path, content)
   return path
 }
@@ -74,7 +74,7 @@ describe('--compression-level', () => {
     ['lz4', '18', 'lz4 has no compression level 18'],
     ['zstd', '1.5', '1.5'],
   ])('refuses %s at %s before it writes', async (codecs, levels, message) => {
-    const dir = join(temporaryFolder(), 'new')
+    const dir = join(temporaryDir(), 'new')
     const { exitStatus, stderr } = await run(codecs, levels, '--dir', dir)
     expect([exitStatus, existsSync(dir)]).toEqual([2, false])
     expect(stderr).toContain(message)
@@ -107,7 +107,7 @@ describe('--compression-level', () => {
 
   it('has flags in its help with which append writes the measured size', async () => {
     const flags = /--compression zstd --config \S+=6/.exec(BenchWrite.description)?.[0] ?? ''
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await runCommand(Append, [dir, ...flags.split(' ')], { stdin: squares })
     const load = ['--records=1', '--payload-file', fileOf(squares)]
     const { bytes } = await measured('--compression zstd --compression-level 6', ...load)
@@ -118,7 +118,7 @@ describe('--compression-level', () => {
 
 describe('--payload-file', () => {
   it.each(['records', 'batches'])('is written in order, from %s', async (from) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const result = await measured(
       `--payload-file - --records 5 --records-per-batch 2 --from ${from} --dir`,
       dir,
@@ -212,7 +212,7 @@ describe('--throughput', () => {
 
 describe('--partitions', () => {
   it('take the batches in turn', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await measured('--payload-file - --partitions 2 --records 4 --records-per-batch 1 --dir', dir)
     expect(await lastValues(join(dir, 'bench-0'), 2)).toBe('a|the third |')
     expect(await lastValues(join(dir, 'bench-1'), 2)).toBe('Zürich|a|')

@@ -13,7 +13,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { part } from '../support/part.ts'
 import { BIN } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const SMALL = ['--size', '256KiB']
@@ -111,7 +111,7 @@ describe('rounds', () => {
   it('leave no more files in --dir than one would', async () => {
     const sizes = []
     for (const rounds of ['1', '3']) {
-      const dir = join(temporaryFolder(), 'new')
+      const dir = join(temporaryDir(), 'new')
       await runCommand(BenchWrite, [
         ...[...SMALL, '--dir', dir, '--rounds', rounds, '--from', 'batches', '--fsync', 'all'],
       ])
@@ -151,7 +151,7 @@ describe('bench open', () => {
   })
 
   it('keeps a partition in --dir that opens and has all records', async () => {
-    const dir = join(temporaryFolder(), 'new')
+    const dir = join(temporaryDir(), 'new')
     const argv = [...SMALL, '--state', 'no-indexes', '--rounds', '1', '--dir', dir, '--json']
     const { stdout } = await runCommand(BenchOpen, argv)
     const { records, config } = JSON.parse(stdout) as BenchResult
@@ -171,7 +171,7 @@ describe('bench open', () => {
 it('takes all for every value of a flag, each once', async () => {
   const { stdout } = await runCommand(BenchWrite, [
     ...['--from', 'batches,all', '--fsync', 'all', '--size', '16KiB', '--rounds', '1', '--json'],
-    ...['--dir', temporaryFolder()],
+    ...['--dir', temporaryDir()],
   ])
   const results = JSON.parse(stdout) as BenchResult[]
   expect(results.map(({ config }) => `${config.from} ${config.fsync}`)).toEqual([
@@ -188,7 +188,7 @@ it('prints an array if several modes are requested, in the order of the flags', 
   const run = await runCommand(BenchWrite, [
     ...['--from', 'records,batches', '--compression', 'none', '--compression', 'zstd'],
     ...['--fsync', 'never,batch', '--size', '64KiB', '--rounds', '1', '--json'],
-    ...['--dir', temporaryFolder()],
+    ...['--dir', temporaryDir()],
   ])
   const results = JSON.parse(run.stdout) as BenchResult[]
   results.forEach(expectSound)
@@ -211,7 +211,7 @@ it('shows a table with bars, and only what differs as a name', async () => {
     ...SMALL,
     '--fsync',
     'never,end',
-    `--dir=${temporaryFolder()}`,
+    `--dir=${temporaryDir()}`,
     '--rounds',
     '2',
   ])
@@ -227,7 +227,7 @@ it('shows a table with bars, and only what differs as a name', async () => {
 
 describe('--dir', () => {
   it('keeps a log there that opens and verifies', async () => {
-    const dir = join(temporaryFolder(), 'new')
+    const dir = join(temporaryDir(), 'new')
     const run = await runCommand(BenchWrite, [
       ...[...SMALL, '--dir', dir, '--from', 'batches', '--compression', 'lz4', '--json'],
     ])
@@ -246,7 +246,7 @@ describe('--dir', () => {
   })
 
   it('that is not empty is wrong usage and stays as it is', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     mkdirSync(join(dir, 'mine'))
     const run = await runCommand(BenchWrite, [...SMALL, '--dir', dir])
     expect(run.exitStatus).toBe(2)
@@ -304,7 +304,7 @@ describe('the temporary directory', () => {
     'is removed when %s is done',
     async (name) => {
       needLinux()
-      const tmp = temporaryFolder()
+      const tmp = temporaryDir()
       expect(await runIn(tmp, [name, ...SMALL, '--rounds', '1'])).toEqual([0, null])
       expect(leftIn(tmp)).toEqual([])
     },
@@ -316,7 +316,7 @@ describe('the temporary directory', () => {
     '--partitions 100 --rounds 10000',
   ])('is removed on SIGINT with %s', async (flags) => {
     needLinux()
-    const tmp = temporaryFolder()
+    const tmp = temporaryDir()
     expect(await runIn(tmp, ['write', ...flags.split(' ')], 'SIGINT')).toEqual([null, 'SIGINT'])
     expect(leftIn(tmp)).toEqual([])
   })
@@ -325,7 +325,7 @@ describe('the temporary directory', () => {
     'is removed on %s, which ends the process',
     async (signal) => {
       needLinux()
-      const tmp = temporaryFolder()
+      const tmp = temporaryDir()
       expect(await runIn(tmp, ['write', '--size', '1MiB', '--rounds', '1000000'], signal)).toEqual([
         null,
         signal,
@@ -351,7 +351,7 @@ describe('bench --compare', () => {
   })
   const none = { size: 1, from: 'batches', compression: 'none', fsync: 'never' }
   const fileOf = (value: unknown): string => {
-    const path = join(temporaryFolder(), 'result.json')
+    const path = join(temporaryDir(), 'result.json')
     writeFileSync(path, typeof value === 'string' ? value : JSON.stringify(value))
     return path
   }

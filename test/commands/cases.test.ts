@@ -16,15 +16,15 @@ import Transactions from '../../src/commands/transactions.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 /** Directories that people reported in public: `fixtures/cases/*.tar.gz`, each with a README. */
 let cases: string
 beforeAll(() => {
-  cases = temporaryFolder()
+  cases = temporaryDir()
   const archives = readdirSync(join(FIXTURES, 'cases')).filter((name) => name.endsWith('.tar.gz'))
   for (const name of archives) {
     execFileSync('tar', ['-xzf', join(FIXTURES, 'cases', name), '-C', cases])
@@ -89,8 +89,8 @@ describe('a log directory on which a broker does not start', () => {
   })
 
   it('is named by recover, which repairs only the partitions', async () => {
-    const root = copyFixture(join(cases, '02-broker-does-not-start/lost-found'))
-    const run = await runCommand(Recover, [root])
+    const logDir = copyFixture(join(cases, '02-broker-does-not-start/lost-found'))
+    const run = await runCommand(Recover, [logDir])
     expect(run.stdout).toContain('1 repaired')
     expect(run.stderr).toContain('needs more than a recovery: a broker does not start')
     expect(run.stderr).toContain('"lost+found"')
@@ -106,10 +106,10 @@ describe('a log directory on which a broker does not start', () => {
   it.each(['clean-zero-tail', 'epoch-nul', 'swap-nul', 'txnindex-v1'])(
     '%s: the hint leads to a partition that a broker loads, with all records',
     async (name) => {
-      const root = copyFixture(join(cases, '02-broker-does-not-start', name))
-      const dir = join(root, 'orders-0')
+      const logDir = copyFixture(join(cases, '02-broker-does-not-start', name))
+      const dir = join(logDir, 'orders-0')
       const refusal = async (): Promise<{ readonly hint: string } | undefined> => {
-        const { stdout } = await runCommand(Verify, [root, '--json'])
+        const { stdout } = await runCommand(Verify, [logDir, '--json'])
         const { findings } = JSON.parse(stdout) as { findings: { code: string; hint: string }[] }
         return findings.find(({ code }) => code === 'P1-not-loaded')
       }
@@ -131,28 +131,28 @@ describe('a log directory on which a broker does not start', () => {
   )
 
   it('one partition in two log directories is reported', async () => {
-    const roots = ['dupA', 'dupB'].map((name) => join(cases, '02-broker-does-not-start', name))
-    const run = await runCommand(Verify, roots)
+    const logDirs = ['dupA', 'dupB'].map((name) => join(cases, '02-broker-does-not-start', name))
+    const run = await runCommand(Verify, logDirs)
     expect(run.exitStatus).toBe(3)
     expect(run.stdout).toContain('fatal K15-duplicate-partition')
   })
 
   it('recover changes nothing where a broker refuses a foreign name', async () => {
     const dir = join(cases, '03-recover-foreign-name', 'orders-0')
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const run = await runCommand(Recover, [dir])
     expect(run.exitStatus).toBe(3)
     expect(run.stderr).toContain('abc.log.swap')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   it('a copied topic has the id of the other', async () => {
-    const root = join(cases, '08-serve-bricks-a-copied-folder', 'root')
-    const run = await runCommand(Verify, [root])
+    const logDir = join(cases, '08-serve-bricks-a-copied-folder', 'root')
+    const run = await runCommand(Verify, [logDir])
     expect(run.exitStatus).toBe(3)
     expect(run.stdout).toContain('error K19-shared-topic-id')
-    const salvage = ['--salvage', join(temporaryFolder(), 'saved')]
-    const { stderr } = await runCommand(Recover, [root, ...salvage])
+    const salvage = ['--salvage', join(temporaryDir(), 'saved')]
+    const { stderr } = await runCommand(Recover, [logDir, ...salvage])
     expect(stderr).toContain('the findings of verify concern the log directory')
   })
 })
@@ -175,14 +175,14 @@ describe('a zero tail of the last segment, and a damaged side file', () => {
   it.each(['leader-epoch-checkpoint', '../recovery-point-offset-checkpoint'])(
     'a writer that a damaged %s stops names the command that rebuilds it',
     async (file) => {
-      const root = temporaryFolder()
-      const dir = join(root, 'orders-0')
+      const logDir = temporaryDir()
+      const dir = join(logDir, 'orders-0')
       cpSync(join(cases, '04-zero-tail-of-the-last-segment/zeros/orders-0'), dir, {
         recursive: true,
       })
-      writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '')
+      writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '')
       writeFileSync(join(dir, file), Buffer.alloc(20))
-      const before = folderBytes(dir)
+      const before = dirBytes(dir)
       const retention = ['--config', 'retention.ms=1', '--config', 'cleanup.policy=delete']
       const runs = [
         await runCommand(Append, [dir, '--input', 'ndjson'], { stdin: '{"value":"x"}\n' }),
@@ -194,7 +194,7 @@ describe('a zero tail of the last segment, and a damaged side file', () => {
         expect(stderr).toContain('not 20 NUL bytes')
         expect(stderr).toMatch(/"kafkats reindex [^"]+"/)
       }
-      expect(folderBytes(dir)).toEqual(before)
+      expect(dirBytes(dir)).toEqual(before)
       // The log has a damaged end, too: each command leads to the next, and none back.
       const rebuilt = await runCommand(Reindex, [dir])
       expect(rebuilt.exitStatus).toBe(3)
@@ -215,23 +215,23 @@ describe('a zero tail of the last segment, and a damaged side file', () => {
 it('timestamps before 1970 are read and appended again', async () => {
   const dir = join(cases, '13-negative-timestamps', 'orders-0')
   const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson'])
-  const copy = join(temporaryFolder(), 'orders-0')
+  const copy = join(temporaryDir(), 'orders-0')
   const run = await runCommand(Append, [copy, '--input', 'ndjson'], { stdin: stdout })
   expect(run.exitStatus).toBe(0)
   expect((await runCommand(Read, [copy, '--format', 'ndjson'])).stdout).toBe(stdout)
 })
 
 it('a time index with unused entries makes a segment old for a broker, but not for retain', async () => {
-  const root = join(cases, '15-padded-time-index', 'root')
+  const logDir = join(cases, '15-padded-time-index', 'root')
   const limits = ['--config', 'retention.ms=604800000', '--config', 'cleanup.policy=delete']
   const now = ['--now', '1767226100000']
-  const dir = join(root, 'orders-0')
+  const dir = join(logDir, 'orders-0')
   const run = await runCommand(Retain, [dir, ...limits, ...now, '--dry-run'])
   expect(run.stdout).toContain(
     'are kept: its newest record, at offset 199, has timestamp 2026-01-01',
   )
   expect(run.stderr).toContain('is wrong, so a broker may remove recent records')
-  expect((await runCommand(Verify, [root])).stdout).toContain(
+  expect((await runCommand(Verify, [logDir])).stdout).toContain(
     'retention would date the newest record to 1970 and delete the segment',
   )
 })

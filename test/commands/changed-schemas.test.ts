@@ -7,15 +7,15 @@ import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { readRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, type SchemaFormat, SchemaLog } from '../support/schema-log.ts'
 
 test('--latest-per-key refuses a key under two schemas once, also in different partitions', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const [name, id] of Object.entries({ 'a-0': 1, 'a-1': 2, 'a-2': 3, 'b-0': 4 }))
-    await appendHex(join(root, name), `000000000${id}02:61`)
-  const { stderr, exitStatus } = await runCommand(Read, [root, '--latest-per-key'])
+    await appendHex(join(logDir, name), `000000000${id}02:61`)
+  const { stderr, exitStatus } = await runCommand(Read, [logDir, '--latest-per-key'])
   expect(stderr.match(/two keys of \w+ differ/g)).toEqual(['two keys of a differ'])
   expect(exitStatus).toBe(1)
 })
@@ -43,8 +43,8 @@ describe('--latest-per-key with keys of two schemas', () => {
   })
 
   test('finds a key that its new schema has moved to another partition', async () => {
-    const { dir, root, table } = keyedLog()
-    const other = join(root, 'orders-1')
+    const { dir, root: logDir, table } = keyedLog()
+    const other = join(logDir, 'orders-1')
     await appendHex(dir, '00000000070204:61')
     await appendHex(other, '00000000080204:62')
     expect(await table(dir, other)).toMatchObject({ stdout: 'ab', stderr: '', exitStatus: 0 })
@@ -62,7 +62,7 @@ describe('--latest-per-key with keys of two schemas', () => {
   })
 
   test("compares a key in Connect's envelope with one without", async () => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const stdin = '1|a\n{"schema":{"type":"int32"},"payload":1}|b\n'
     await runCommand(Append, [dir, '-K|'], { stdin })
     const flags = ['--key-decoder=debezium', '--latest-per-key', '-f', '%s']
@@ -86,16 +86,21 @@ describe.each<[SchemaFormat, unknown, string]>([
   }
 
   test('have their ids in the library', async () => {
-    const { dir, root } = await events()
-    const options = { keyDecoder: format, keySchema: root, valueDecoder: format, valueSchema: root }
+    const { dir, root: logDir } = await events()
+    const options = {
+      keyDecoder: format,
+      keySchema: logDir,
+      valueDecoder: format,
+      valueSchema: logDir,
+    }
     const ids: unknown[] = []
     for await (const it of readRecords(dir, options)) ids.push([it.keySchemaId, it.valueSchemaId])
     expect(ids).toEqual(IDS.map((id) => [7, id]))
   })
 
   test('have their ids in NDJSON, and are appended with one note', async () => {
-    const { dir, root } = await events()
-    const flags = ['--format=ndjson', '--value-decoder', format, '--value-schema', root]
+    const { dir, root: logDir } = await events()
+    const flags = ['--format=ndjson', '--value-decoder', format, '--value-schema', logDir]
     const { stdout } = await runCommand(Read, [dir, ...flags])
     expect(stdout.match(/(?<="valueSchemaId":)\d+/g)?.map(Number)).toEqual(IDS)
     const copy = new SchemaLog(format, schema)

@@ -9,7 +9,7 @@ import type { PartitionStates } from '../../src/operations/diff/replica-states.t
 import type { Acknowledged, History } from '../support/cluster-histories/history.ts'
 import { judged } from '../support/cluster-histories/judged.ts'
 import { played, type Script, SCRIPTS } from '../support/cluster-histories/scripts.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -61,7 +61,7 @@ test.each(Object.entries<Script>(SCRIPTS))(
     }
 
     if (partitions.some(({ replicas }) => replicas[0]?.state === 'damaged')) return
-    const adopted = join(temporaryFolder(), 'adopted')
+    const adopted = join(temporaryDir(), 'adopted')
     await succeeds(Adopt, cluster.dir, '--into', adopted)
     expect(await linesIn(adopted)).toEqual(read)
   },
@@ -80,7 +80,7 @@ test('a segment that the best replica has lost is reported until the hint is fol
   expect(read.stderr).toContain('offsets 2 to 4 are lost')
   expect(read.exitStatus).toBe(3)
 
-  const adopted = join(temporaryFolder(), 'adopted')
+  const adopted = join(temporaryDir(), 'adopted')
   const { stderr, exitStatus } = await runCommand(Adopt, [dir, '--into', adopted])
   expect(exitStatus).toBe(3)
   await succeeds(Recover, ...shellWords(/"kafkats recover ([^"]+)"/.exec(stderr)?.[1] ?? ''))

@@ -12,7 +12,7 @@ const COMMANDS = [
   ...['segments', 'stats', 'topics', 'transactions', 'verify'],
 ]
 
-const paths = ROOTS.map((root) => copyFixture(root))
+const paths = ROOTS.map((logDir) => copyFixture(logDir))
 
 test.each(COMMANDS)('%s keeps to 80 columns', async (name) => {
   expect(readdirSync(join(import.meta.dirname, '../../src/commands'))).toContain(`${name}.ts`)

@@ -7,12 +7,12 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { openLog } from '../../src/index.ts'
 import { PartitionReader } from '../../src/operations/cluster/partition-reader.ts'
-import { RecordPass } from '../../src/sources/read/record-pass.ts'
+import { ListingPass } from '../../src/sources/read/record-pass.ts'
 import { TransactionScan } from '../../src/sources/read/transaction-scan.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -34,7 +34,7 @@ async function append(dir: string, ...steps: string[]): Promise<string> {
   return dir
 }
 
-const logWith = (...steps: string[]) => append(join(temporaryFolder(), 'pay-0'), ...steps)
+const logWith = (...steps: string[]) => append(join(temporaryDir(), 'pay-0'), ...steps)
 /** The transaction of `open` begins at offset 5. */
 const mixedLog = () => logWith('a', 'paid:1:commit', 'undone:1:abort', 'open:2', 'b')
 
@@ -142,7 +142,7 @@ describe.each(['a cluster', 'the directory of its broker'])('following %s', (pla
     ['--last 1', 'earlier debit other credit '],
   ])('with %s shows the whole of a transaction that is open', async (flags, keys) => {
     skipUnlessTaken(2)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await served({ dir, topics: { pay: {} } })
     const bootstrap = broker.bootstrapServers.join()
     const [plain, payer] = [producerAt(bootstrap), producerAt(bootstrap, 'payer')]
@@ -155,7 +155,7 @@ describe.each(['a cluster', 'the directory of its broker'])('following %s', (pla
 
     // A pass is refreshed when it has reached the end, so it has chosen its start by then.
     const refresh = vi.spyOn(
-      (place === 'a cluster' ? PartitionReader : RecordPass).prototype,
+      (place === 'a cluster' ? PartitionReader : ListingPass).prototype,
       'refresh',
     )
     atEndOfTest(() => refresh.mockRestore())
@@ -175,7 +175,7 @@ describe.each(['a cluster', 'the directory of its broker'])(
   'an open transaction in %s',
   (place) => {
     it('is named in the results of export and copy', async () => {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       const broker = await served({ dir, topics: { pay: { partitions: 2 }, copied: {} } })
       const bootstrap = broker.bootstrapServers.join()
       const [plain, payer] = [producerAt(bootstrap), producerAt(bootstrap, 'payer')]
@@ -203,7 +203,7 @@ describe.each(['a cluster', 'the directory of its broker'])(
           '--json',
           ...flags,
         ]
-        return resultOf(await runCommand(Export, [...words, '-o', join(temporaryFolder(), name)]))
+        return resultOf(await runCommand(Export, [...words, '-o', join(temporaryDir(), name)]))
       }
       const copied = async (...flags: string[]) => {
         const words = [...(place === 'a cluster' ? [] : [dir]), ...cluster, '--json', ...flags]
@@ -256,7 +256,7 @@ it('a cluster is read up to its first open transaction', async () => {
 
 describe('missing markers', () => {
   it('are not replaced by a later commit in a directory of copied segments', async () => {
-    const [dir, copy] = [join(temporaryFolder(), 'pay-0'), temporaryFolder()]
+    const [dir, copy] = [join(temporaryDir(), 'pay-0'), temporaryDir()]
     const flags = ['--transactional', '--producer-id', '1', '--config', 'segment.bytes=100']
     await succeeds(Append, dir, '--key', 'undone', '--value', 'v', ...flags, '--abort')
     await succeeds(Append, dir, '--key', 'paid', '--value', 'v', ...flags, '--commit')
@@ -269,8 +269,8 @@ describe('missing markers', () => {
   })
 
   it('are undecided in a copied segment', async () => {
-    const [dir, folder] = [await mixedLog(), temporaryFolder()]
-    const file = join(folder, 'copied.log')
+    const [dir, directory] = [await mixedLog(), temporaryDir()]
+    const file = join(directory, 'copied.log')
     copyFileSync(join(dir, '00000000000000000000.log'), file)
     const shown = await read(file)
     expect([shown.stdout, shown.exitStatus]).toEqual(['a paid open b ', 0])
@@ -278,13 +278,13 @@ describe('missing markers', () => {
     for (const refused of [
       await runCommand(Read, [file, '--count']),
       await runCommand(Export, [file]),
-      await runCommand(Export, [file, '-o', join(folder, 'out.csv'), '--key-regex', 'a|open']),
-      await runCommand(Copy, [file, join(folder, 'new'), '--topic', 'pay', '--partitions', '1']),
+      await runCommand(Export, [file, '-o', join(directory, 'out.csv'), '--key-regex', 'a|open']),
+      await runCommand(Copy, [file, join(directory, 'new'), '--topic', 'pay', '--partitions', '1']),
     ]) {
       expect([refused.stdout, refused.exitStatus], refused.stderr).toEqual(['', 2])
       expect(refused.stderr).toContain('--isolation')
     }
-    expect(readdirSync(folder)).toEqual(['copied.log'])
+    expect(readdirSync(directory)).toEqual(['copied.log'])
     const count = async (...flags: string[]) =>
       (await runCommand(Read, [file, '--count', ...flags])).stdout
     expect(await count('--key', 'b')).toBe('1\n')
@@ -336,10 +336,10 @@ describe('--resume', () => {
 })
 
 it('copy --topic does not take its own lock for that of a writer', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const dir = await append(join(root, 'keyed-0'), 'open:900', 'later')
-  await succeeds(Copy, dir, root, '--topic', 'disorder', '--broker-is-stopped')
-  expect((await read(root, '--topic', 'disorder', '--key-regex', 'open|later')).stdout).toBe(
+  const logDir = copyFixture('broker-4.1.0')
+  const dir = await append(join(logDir, 'keyed-0'), 'open:900', 'later')
+  await succeeds(Copy, dir, logDir, '--topic', 'disorder', '--broker-is-stopped')
+  expect((await read(logDir, '--topic', 'disorder', '--key-regex', 'open|later')).stdout).toBe(
     'later ',
   )
 })

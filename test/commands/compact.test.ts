@@ -7,7 +7,7 @@ import type { CompactionPass } from '../../src/operations/repair/compact.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { expectedBatches } from '../support/expected.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const ORDERS = 'broker-4.1.0/orders-none-0'
@@ -77,7 +77,7 @@ describe('a pass', () => {
 
   it('keeps what it replaced, so that it can be put back', async () => {
     const dir = copyFixture(ORDERS)
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const { backup } = await compact([dir, ...POLICY, ...NOW])
     expect(restored(dir, backup ?? '')).toEqual(before)
   })
@@ -141,17 +141,17 @@ describe('a dry run', () => {
     'of %s foretells what happens, and touches nothing',
     async (path) => {
       const dir = copyFixture(path)
-      const before = folderBytes(dir)
+      const before = dirBytes(dir)
       const argv = [dir, ...POLICY, ...NOW]
       const dry = await compact([...argv, '--dry-run'])
-      expect(folderBytes(dir)).toEqual(before)
+      expect(dirBytes(dir)).toEqual(before)
       const real = await compact(argv)
       expect({ ...dry, dryRun: undefined, backup: undefined }).toEqual({
         ...real,
         dryRun: undefined,
         backup: undefined,
       })
-      const after = folderBytes(dir)
+      const after = dirBytes(dir)
       for (const { file, sizeAfter } of real.filesChanged) {
         const bytes = after[file.slice(dir.length + 1)]
         expect(bytes === undefined ? null : bytes.length / 2).toBe(sizeAfter)
@@ -165,9 +165,9 @@ describe('a dry run', () => {
 
 describe('in a log directory', () => {
   it('begins at the end of the last pass, and writes its own end', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'orders-none-0')
-    const checkpoint = join(root, 'cleaner-offset-checkpoint')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'orders-none-0')
+    const checkpoint = join(logDir, 'cleaner-offset-checkpoint')
     const text = readFileSync(checkpoint, 'utf8')
     const active = activeBase(dir)
     const first = await compact([dir, ...POLICY, ...NOW])
@@ -181,18 +181,18 @@ describe('in a log directory', () => {
   })
 
   it('takes a checkpoint outside the log for none', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'orders-none-0')
-    writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n1\norders-none 0 2001\n')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'orders-none-0')
+    writeFileSync(join(logDir, 'cleaner-offset-checkpoint'), '0\n1\norders-none 0 2001\n')
     const { cleanable } = await compact([dir, ...POLICY, ...NOW, '--dry-run'])
     expect(cleanable.firstDirtyOffset).toBe(0)
   })
 
   it('stops at the high watermark', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'orders-none-0')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'orders-none-0')
     rmSync(join(dir, '00000000000000002000.snapshot'))
-    const path = join(root, 'replication-offset-checkpoint')
+    const path = join(logDir, 'replication-offset-checkpoint')
     const text = readFileSync(path, 'utf8')
     writeFileSync(path, text.replace('orders-none 0 2000', 'orders-none 0 500'))
     const { cleanable } = await compact([dir, ...POLICY, ...NOW, '--dry-run'])
@@ -205,11 +205,11 @@ describe('wrong usage', () => {
     'is %j, which does not declare the topic compacted',
     async (flags) => {
       const dir = copyFixture(ORDERS)
-      const before = folderBytes(dir)
+      const before = dirBytes(dir)
       const run = await runCommand(Compact, [dir, ...flags])
       expect(run.exitStatus).toBe(2)
       expect(run.stderr).toContain('cleanup.policy=compact')
-      expect(folderBytes(dir)).toEqual(before)
+      expect(dirBytes(dir)).toEqual(before)
     },
   )
 
@@ -228,9 +228,9 @@ it.each([
   const bytes = readFileSync(file)
   bytes.writeInt32BE(3, position)
   writeFileSync(file, bytes)
-  const before = folderBytes(dir)
+  const before = dirBytes(dir)
   const run = await runCommand(Compact, [dir, ...POLICY])
   expect(run.exitStatus).toBe(3)
   expect(run.stderr).toContain('Error: ')
-  expect(folderBytes(dir)).toEqual(before)
+  expect(dirBytes(dir)).toEqual(before)
 })

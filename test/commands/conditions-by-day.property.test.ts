@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { KafkatsError, openLog } from '../../src/index.ts'
 import { readRecords, type RecordsOptions } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE } from '../support/part.ts'
 
 const DAY_MS = 86_400_000
@@ -62,12 +62,12 @@ async function select(dir: string, options: RecordsOptions): Promise<bigint[] | 
 }
 
 test('each day accepts what the whole log accepts, and the days add up to it', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const counts = { logs: 0, accepted: 0, refused: 0 }
   const conditions = fc.array(condition, { minLength: 8, maxLength: 8 })
   await fc.assert(
     fc.asyncProperty(days, conditions, async (values, wheres) => {
-      const dir = join(root, `t${counts.logs++}-0`)
+      const dir = join(logDir, `t${counts.logs++}-0`)
       const ends = [0]
       await using log = await openLog(dir, { sync: false, config: { 'retention.ms': '-1' } })
       for (const [day, own] of values.entries()) {

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runs } from '../support/part.ts'
 import { newTarget, recordsIn, storedBatches, withoutOffsets } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -113,7 +113,7 @@ test('a copy in whole batches and one that encodes each record store what read s
   const logs = fc.array(log, { minLength: PARTITIONS, maxLength: PARTITIONS })
   await fc.assert(
     fc.asyncProperty(logs, range, fc.boolean(), async (partitions, flags, isServed) => {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       for (const [number, batches] of partitions.entries()) {
         mkdirSync(join(dir, `t-${number}`))
         writeFileSync(join(dir, `t-${number}`, '00000000000000000000.log'), logOf(batches))
@@ -133,8 +133,8 @@ test('a copy in whole batches and one that encodes each record store what read s
       }
       await copy('--compression', 'none')
       const topic = await copy()
-      const codecsOf = (root: string, name: string, number: number) =>
-        storedBatches(root, `${name}-${number}`).flatMap((each) =>
+      const codecsOf = (logDir: string, name: string, number: number) =>
+        storedBatches(logDir, `${name}-${number}`).flatMap((each) =>
           Array.from(each.records(), ({ offset }) => ({ offset, codec: each.compressionType })),
         )
       for (const number of partitions.keys()) {

@@ -8,7 +8,7 @@ import { BatchSize } from '../../src/operations/cluster/batch-size.ts'
 import { PartitionSender } from '../../src/operations/cluster/partition-sender.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
 import { newTarget, storedBatches, withoutOffsets, writtenLog } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -23,7 +23,7 @@ const noise = (seed: number, length: number) =>
 
 /** Appends records with 100 keys in zstd. Each partition gets batches that are too large to be joined. */
 async function fill({ flags }: Target, topic: string, partitioner = 'crc32') {
-  const file = join(temporaryFolder(), 'lines')
+  const file = join(temporaryDir(), 'lines')
   writeFileSync(file, Array.from({ length: 100 }, (_, n) => `k${n}:${noise(n, 400)}\n`).join(''))
   const encoding = ['--compression', 'zstd', '--partitioner', partitioner]
   await succeeds(Append, file, ...flags, '--topic', topic, '--key-separator', ':', ...encoding)

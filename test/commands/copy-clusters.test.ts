@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
 import type { BrokerOptions } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { listenForTest } from '../support/server/listening.ts'
@@ -34,7 +34,7 @@ async function twoClusters(to: Partial<BrokerOptions> = {}, from: Partial<Broker
 }
 
 function fileWith(...lines: string[]): string {
-  const file = join(temporaryFolder(), 'file')
+  const file = join(temporaryDir(), 'file')
   writeFileSync(file, lines.join('\n'), { mode: 0o600 })
   return file
 }
@@ -345,7 +345,7 @@ test.each([
   const words: Record<string, string[]> = {
     FROM: ['--from-bootstrap-server', bootstrap],
     TO: flags,
-    DIR: [temporaryFolder()],
+    DIR: [temporaryDir()],
   }
   const argv = line.split(' ').flatMap((word) => words[word] ?? word)
   expect((await runCommand(Copy, argv)).exitStatus).toBe(2)

@@ -9,7 +9,7 @@ import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
 import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { logsOf } from '../support/folders/written-replicas.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -17,10 +17,10 @@ import { succeeds } from '../support/succeeds.ts'
 const TOPIC = ['--topic', 'orders', '--partitions', '3']
 
 async function source(): Promise<string> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const stdin = Array.from({ length: 20 }, (_, n) => `k${n}:v${n}\n`).join('')
-  await runCommand(Append, [root, '--topic', 'orders', '--partitions', '2', '-K', ':'], { stdin })
-  return root
+  await runCommand(Append, [logDir, '--topic', 'orders', '--partitions', '2', '-K', ':'], { stdin })
+  return logDir
 }
 
 function contentsOf(dir: string): Record<string, string> {
@@ -39,7 +39,7 @@ async function statesOf(out: string, work: () => Promise<unknown>): Promise<stri
   const rename = diskFileSystem.rename.bind(diskFileSystem)
   const spy = vi.spyOn(diskFileSystem, 'rename').mockImplementation((from, to) => {
     rename(from, to)
-    const state = temporaryFolder()
+    const state = temporaryDir()
     cpSync(out, state, { recursive: true, filter: (path) => !basename(path).startsWith('.lock') })
     states.push(state)
   })
@@ -53,7 +53,7 @@ describe.each([
   ['copy --topic', TOPIC, []],
 ])('%s', (_, flags, existing) => {
   test('that is killed after any rename is unfinished, and the same command replaces it', async () => {
-    const [from, out] = [await source(), temporaryFolder()]
+    const [from, out] = [await source(), temporaryDir()]
     for (const name of existing) mkdirSync(join(out, name))
     const states = await statesOf(out, () => succeeds(Copy, from, out, ...flags))
     const whole = contentsOf(out)
@@ -70,7 +70,7 @@ describe.each([
           expect([exitStatus !== 0, output]).toEqual([true, expect.stringMatching(/unfinished/)])
         }
       }
-      const other = temporaryFolder()
+      const other = temporaryDir()
       cpSync(state, other, { recursive: true })
       await succeeds(Recover, other, '--take-back')
       expect(Object.keys(contentsOf(other))).toEqual(existing)
@@ -81,7 +81,7 @@ describe.each([
 })
 
 async function halfCopy(flags = TOPIC): Promise<{ from: string; half: string }> {
-  const [from, out] = [await source(), temporaryFolder()]
+  const [from, out] = [await source(), temporaryDir()]
   const states = await statesOf(out, () => succeeds(Copy, from, out, ...flags))
   return { from, half: states.find((state) => namedIn(state).length === 2) ?? '' }
 }
@@ -127,7 +127,7 @@ test.each([0, 1, 'a new one'] as const)(
 )
 
 test('a rename that fails leaves nothing', async () => {
-  const [from, out] = [await source(), temporaryFolder()]
+  const [from, out] = [await source(), temporaryDir()]
   const rename = diskFileSystem.rename.bind(diskFileSystem)
   const spy = vi.spyOn(diskFileSystem, 'rename').mockImplementation((old, to) => {
     if (to === join(out, 'orders-1')) throw new StorageIoError('the disk has failed')

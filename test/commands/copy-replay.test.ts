@@ -5,7 +5,7 @@ import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
 import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { newTarget, recordsIn, writtenLog } from '../support/restore.ts'
@@ -32,7 +32,7 @@ function failedOrders(count: number, partitions: number, note = '') {
 
 /** A source `dlq` and a destination `orders`, in a cluster or in the directory that it has left. */
 async function prepare(kind: string, { count = 30, partitions = 3, note = '' } = {}) {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const target = await newTarget({
     dir,
     topics: { dlq: { partitions }, orders: { partitions: 2 } },
@@ -169,9 +169,9 @@ describe.each(['a cluster', 'a directory'])('a topic of %s', (kind) => {
 
   test('is not created by a dry run or before a refusal', async () => {
     const { dir, flags } = await prepare(kind)
-    const root = kind === 'a cluster' ? dir : temporaryFolder()
+    const logDir = kind === 'a cluster' ? dir : temporaryDir()
     const copy = (...more: string[]) =>
-      runCommand(Copy, [...(root === dir ? flags : [dir, root]), ...more])
+      runCommand(Copy, [...(logDir === dir ? flags : [dir, logDir]), ...more])
     const creating = [...DLQ, '--topic', 'new', '--partitions', '2']
     expect((await copy(...creating, '--dry-run')).stdout).toBe('30 records would be sent\n')
     for (const dry of [[], ['--dry-run']]) {
@@ -181,7 +181,7 @@ describe.each(['a cluster', 'a directory'])('a topic of %s', (kind) => {
         1,
       )
     }
-    expect(readdirSync(root).filter((name) => name.startsWith('new-'))).toEqual([])
+    expect(readdirSync(logDir).filter((name) => name.startsWith('new-'))).toEqual([])
   })
 })
 
@@ -246,7 +246,7 @@ test.each([[[]], [['--header-decoder', 'h=string']], [['--timestamp', '0']]])(
       ? ['--timestamp', String(2n ** 60n), '--now', String(2n ** 60n)]
       : []
     expect((await log.append(lines.join('\n'), '--header', 'h=1', ...time)).exitStatus).toBe(0)
-    const to = temporaryFolder()
+    const to = temporaryDir()
     const choice = [...log.decoding, ...flags, '--where', 'id < 2 OR id > 4000', ...time.slice(2)]
     await succeeds(Copy, log.dir, to, '--topic', 't', '--partitions', '1', ...choice)
     const stored = async (dir: string) =>
@@ -288,14 +288,14 @@ describe.each(['a cluster', 'the directory of a running broker'])('--partition f
 describe('--drop-header', () => {
   const NAMES = ['trace.id', 'trace-id', 'dlt-topic', 'größe', 'dlt-topic', 'a+b', 'x-dlt-topic']
   const namesAfter = async (...texts: string[]) => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const headers = NAMES.flatMap((name, at) => ['--header', at % 2 ? name : `${name}=${name}`])
-    await succeeds(Append, join(root, 't-0'), '--value', 'x', '--value', 'y', ...headers)
+    await succeeds(Append, join(logDir, 't-0'), '--value', 'x', '--value', 'y', ...headers)
     const flags = texts.flatMap((text) => ['--drop-header', text])
     const to = ['--topic', 'u', '--partitions', '1']
-    const run = await runCommand(Copy, [join(root, 't-0'), root, ...to, ...flags])
-    if (run.exitStatus !== 0) return { ...run, isCreated: existsSync(join(root, 'u-0')) }
-    const { stdout } = await runCommand(Read, [join(root, 'u-0'), '--template', '%h\\n'])
+    const run = await runCommand(Copy, [join(logDir, 't-0'), logDir, ...to, ...flags])
+    if (run.exitStatus !== 0) return { ...run, isCreated: existsSync(join(logDir, 'u-0')) }
+    const { stdout } = await runCommand(Read, [join(logDir, 'u-0'), '--template', '%h\\n'])
     const [first = '', second] = stdout.split('\n')
     expect(second).toBe(first)
     return first.match(/[^,=]+(?==)/g) ?? []
@@ -368,14 +368,14 @@ test.each([
   '--topic u --offset 0 --last 1',
   '--topic u --max-records 0:x',
 ])('%s is refused', async (flags) => {
-  const root = temporaryFolder()
-  await succeeds(Append, join(root, 't-0'), '--value', 'x')
+  const logDir = temporaryDir()
+  await succeeds(Append, join(logDir, 't-0'), '--value', 'x')
   const creating = flags.startsWith('--topic') ? ['--partitions', '1'] : []
   const run = await runCommand(Copy, [
-    join(root, 't-0'),
-    join(root, 'to'),
+    join(logDir, 't-0'),
+    join(logDir, 'to'),
     ...flags.split(' '),
     ...creating,
   ])
-  expect([run.exitStatus, existsSync(join(root, 'to'))]).toEqual([2, false])
+  expect([run.exitStatus, existsSync(join(logDir, 'to'))]).toEqual([2, false])
 })

@@ -7,7 +7,7 @@ import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -28,13 +28,13 @@ const configsIn = ({ services }: Broker): object =>
   Object.fromEntries(services.metadata.image.topicConfigs.get('orders') ?? [])
 
 async function directoryOf(partitions: Record<string, string>): Promise<string> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const [name, stdin] of Object.entries(partitions)) {
     const keys = stdin.includes(':') ? ['-K', ':'] : []
     const flags = [...keys, '--compression', 'zstd', '--timestamp', WRITTEN]
-    await runCommand(Append, [join(root, name), ...flags], { stdin })
+    await runCommand(Append, [join(logDir, name), ...flags], { stdin })
   }
-  return root
+  return logDir
 }
 
 describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
@@ -44,13 +44,13 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     flags: readonly string[] = [],
     now = WRITTEN,
   ): Promise<CommandRun> {
-    const root = await directoryOf(partitions)
+    const logDir = await directoryOf(partitions)
     const argv = [...to(broker), '--now', now, ...flags]
-    if (how === 'copy') return runCommand(Copy, [root, ...argv])
-    const { stdout } = await runCommand(Export, [root])
+    if (how === 'copy') return runCommand(Copy, [logDir, ...argv])
+    const { stdout } = await runCommand(Export, [logDir])
     if (how === 'import of a pipe') return runCommand(Import, argv, { stdin: stdout })
-    writeFileSync(join(root, 'all.ndjson'), stdout)
-    return runCommand(Import, [join(root, 'all.ndjson'), ...argv])
+    writeFileSync(join(logDir, 'all.ndjson'), stdout)
+    return runCommand(Import, [join(logDir, 'all.ndjson'), ...argv])
   }
   const one = { 'orders-0': 'a:1' }
 
@@ -191,8 +191,8 @@ test.each([
   ['a:1', { 'cleanup.policy': 'compact' }],
   ['a:1\nwithout a key', { 'retention.ms': '-1' }],
 ])('copy of a compacted topic with %j creates one with %j', async (lines, configs) => {
-  const [root, broker] = [await directoryOf({ '_schemas-0': lines }), await served()]
-  const run = await runCommand(Copy, [root, ...to(broker), '--now', WRITTEN])
+  const [logDir, broker] = [await directoryOf({ '_schemas-0': lines }), await served()]
+  const run = await runCommand(Copy, [logDir, ...to(broker), '--now', WRITTEN])
   expect([run.exitStatus, configsIn(broker)]).toEqual([0, configs])
 })
 
@@ -201,7 +201,7 @@ test.each(['append', 'import', 'copy'])('%s finds an old record at the end', asy
     ...{ key: `k${i}`, value: `v${i}`, headers: [{ key: 'h', value: `${i}` }] },
     timestamp: i === 4999 ? Date.parse(WRITTEN) : Date.now(),
   }))
-  const [file, dir] = [join(temporaryFolder(), 'rows.ndjson'), join(temporaryFolder(), 'orders-0')]
+  const [file, dir] = [join(temporaryDir(), 'rows.ndjson'), join(temporaryDir(), 'orders-0')]
   writeFileSync(file, rows.map((row) => `${JSON.stringify(row)}\n`).join(''))
   await runCommand(Append, [dir, file, '--input', 'ndjson'])
   const send = (broker: Broker, ...flags: string[]): Promise<CommandRun> => {
@@ -224,7 +224,7 @@ test.each(['append', 'import', 'copy'])('%s finds an old record at the end', asy
 })
 
 test('a file of old records that is too large for its new topic goes in by the hint', async () => {
-  const [broker, file] = [await served(), join(temporaryFolder(), 'rows.csv')]
+  const [broker, file] = [await served(), join(temporaryDir(), 'rows.csv')]
   writeFileSync(file, `value,timestamp\n${'v'.repeat(2_000_000)},${WRITTEN}\n`)
   const argv = [file, ...to(broker), '--compression=none']
   expect((await runCommand(Import, argv)).exitStatus).toBe(1)

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { partitionPath } from '../../src/sources/locate/resolve-path.ts'
-import { FolderReader } from '../../src/sources/read/folder-reader.ts'
+import { LivePartitionReader } from '../../src/sources/read/folder-reader.ts'
 import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
 import { numberedBatch, writeNumberedLog } from '../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 
 const plain = (at: number) => ({ at, times: [at] })
@@ -27,7 +27,7 @@ describe.each([[[3, 4]], [[1, 5, 7]], [[9]]])('damage in the batches %j', (damag
   it.each(['read DIR --skip-damaged', 'dump DIR --skip-damaged', 'dump DIR --print-data-log'])(
     'is reported by "%s" as often while the segment grows',
     async (words) => {
-      const dir = writeNumberedLog(join(temporaryFolder(), 'a-0'), [range(0, 10).map(plain)])
+      const dir = writeNumberedLog(join(temporaryDir(), 'a-0'), [range(0, 10).map(plain)])
       const file = join(dir, logFileName(0n))
       const bytes = readFileSync(file)
       for (const n of damaged) bytes.writeUInt8(0xff, (n + 1) * BATCH_BYTES - 2)
@@ -44,7 +44,7 @@ describe.each([[[3, 4]], [[1, 5, 7]], [[9]]])('damage in the batches %j', (damag
 })
 
 it('dump shows a named file that is deleted before its turn', async () => {
-  const dir = writeNumberedLog(join(temporaryFolder(), 'a-0'), [[plain(0)], [plain(1)], [plain(2)]])
+  const dir = writeNumberedLog(join(temporaryDir(), 'a-0'), [[plain(0)], [plain(1)], [plain(2)]])
   const files = [0n, 1n, 2n].map((base) => join(dir, logFileName(base)))
   const [first = '', second = ''] = files
   before('open', first, () => rmSync(second, { force: true }))
@@ -55,9 +55,9 @@ it('dump shows a named file that is deleted before its turn', async () => {
 })
 
 it('follows a topic that was created again from its start, although it has rolled', () => {
-  const dir = writeNumberedLog(join(temporaryFolder(), 'a-0'), [range(0, 3).map(plain)])
+  const dir = writeNumberedLog(join(temporaryDir(), 'a-0'), [range(0, 3).map(plain)])
   const options = { segment: undefined, threads: undefined, replicaHint: undefined }
-  const pass = new FolderReader(partitionPath(diskFileSystem, dir, dir), options).open({
+  const pass = new LivePartitionReader(partitionPath(diskFileSystem, dir, dir), options).open({
     follow: true,
   })
   onTestFinished(() => pass.close())

@@ -8,9 +8,9 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { MAGIC_POSITION, SIZE_POSITION } from '../../src/records/layout.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { logFileName, snapshotFileName } from '../../src/storage/index.ts'
-import { smallRoot } from '../support/folders/small-root.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { smallLogDir } from '../support/folders/small-root.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** The last batch of the log has the offsets 76 to 79. */
@@ -33,8 +33,8 @@ const TORN: Harm = (batch) => batch.length - 5
  * @param back counts the batches from the end
  */
 function damaged(stop: 'closed' | 'crashed', harm: Harm, back = 1): string {
-  const root = smallRoot()
-  const dir = join(root, 'payments-0')
+  const logDir = smallLogDir()
+  const dir = join(logDir, 'payments-0')
   const path = join(dir, logFileName(LAST_SEGMENT))
   const bytes = readFileSync(path)
   const start = [...batchesIn(bytes)].slice(0, -back).reduce((sum, it) => sum + it.sizeInBytes, 0)
@@ -43,8 +43,8 @@ function damaged(stop: 'closed' | 'crashed', harm: Harm, back = 1): string {
   if (stop === 'closed') return dir
   rmSync(join(dir, snapshotFileName(LOG_END)))
   for (const name of ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint'])
-    rmSync(join(root, name), { force: true })
-  rmSync(join(root, '.kafka_cleanshutdown'))
+    rmSync(join(logDir, name), { force: true })
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
   return dir
 }
 
@@ -67,15 +67,15 @@ const WRITERS: Record<string, (dir: string, acceptLoss: boolean) => unknown> = {
 
 /** What a writer decides about a copy of the log. @returns where the log then ends, without the record of `append` */
 async function outcomeOf(writer: string, source: string, acceptLoss: boolean): Promise<unknown> {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(dirname(source), root, { recursive: true })
-  const dir = join(root, 'payments-0')
-  const before = folderState(dir)
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(dirname(source), logDir, { recursive: true })
+  const dir = join(logDir, 'payments-0')
+  const before = dirState(dir)
   try {
     await WRITERS[writer]?.(dir, acceptLoss)
   } catch (error) {
     if (!(error instanceof LossNotAcceptedError)) throw error
-    expect(folderState(dir), writer).toEqual(before)
+    expect(dirState(dir), writer).toEqual(before)
     return 'refused'
   }
   const log = Log.open(dir, { readOnly: true })

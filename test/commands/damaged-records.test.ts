@@ -2,13 +2,13 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { DAMAGES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 
-async function recordsIn(folder: string): Promise<readonly string[]> {
+async function recordsIn(dir: string): Promise<readonly string[]> {
   const { stdout } = await runCommand(Read, [
-    folder,
+    dir,
     ...['--skip-damaged', '--control', '--template', '%o %k %s\\n'],
   ])
   return stdout.split('\n').filter((line) => line !== '')
@@ -20,8 +20,8 @@ test.each(DAMAGES)(
     const kept = await recordsIn(after)
     expect(kept.length).toBeGreaterThan(100)
     expect(await recordsIn(before)).toEqual(expect.arrayContaining([...kept]))
-    const folder = temporaryFolder()
-    await runCommand(Recover, [before, '--salvage', folder])
-    expect(await recordsIn(join(folder, 'ledger-0'))).toEqual(expect.arrayContaining([...kept]))
+    const dir = temporaryDir()
+    await runCommand(Recover, [before, '--salvage', dir])
+    expect(await recordsIn(join(dir, 'ledger-0'))).toEqual(expect.arrayContaining([...kept]))
   },
 )

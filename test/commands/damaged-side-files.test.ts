@@ -28,10 +28,10 @@ import {
   readOffsetCheckpoint,
   writeOffsetCheckpoint,
 } from '../../src/storage/index.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const PARTITION = 'payments-0'
 /** A read refuses a directory that has only some partitions of a topic. */
@@ -44,38 +44,38 @@ const ROOT_FILES = [
   'cleaner-offset-checkpoint',
 ]
 
-function copyRoot(): string {
-  const root = join(temporaryFolder(), 'root')
-  mkdirSync(root)
+function copyLogDir(): string {
+  const logDir = join(temporaryDir(), 'root')
+  mkdirSync(logDir)
   for (const name of [PARTITION, ...KEYED, '__cluster_metadata-0', ...ROOT_FILES]) {
-    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name), { recursive: true })
   }
   // Their lines would prove that the other partitions are lost.
   for (const name of ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint']) {
-    const all = [...readOffsetCheckpoint(diskFileSystem, join(root, name))]
-    const kept = all.filter(([partition]) => existsSync(join(root, partition)))
-    writeOffsetCheckpoint(diskFileSystem, join(root, name), new Map(kept))
+    const all = [...readOffsetCheckpoint(diskFileSystem, join(logDir, name))]
+    const kept = all.filter(([partition]) => existsSync(join(logDir, partition)))
+    writeOffsetCheckpoint(diskFileSystem, join(logDir, name), new Map(kept))
   }
-  return root
+  return logDir
 }
 
 /** What a power loss, an editor and a full disk leave. */
 const DAMAGES = [Buffer.alloc(20), Buffer.from('0\n1\naa\n'), Buffer.from('{"leaderId":1,')]
 
 const LOOKING = [
-  ['read', (root: string) => runCommand(Read, [join(root, PARTITION)])],
-  ['export', (root: string) => runCommand(Export, [join(root, PARTITION)])],
-  ['stream', (root: string) => runCommand(Stream, [join(root, PARTITION), '--to', '-'])],
-  ['offsets', (root: string) => runCommand(Offsets, [root])],
-  ['epochs', (root: string) => runCommand(Epochs, [root])],
-  ['producers', (root: string) => runCommand(Producers, [root])],
-  ['transactions', (root: string) => runCommand(Transactions, [root])],
-  ['segments', (root: string) => runCommand(Segments, [root])],
-  ['stats', (root: string) => runCommand(Stats, [root])],
+  ['read', (logDir: string) => runCommand(Read, [join(logDir, PARTITION)])],
+  ['export', (logDir: string) => runCommand(Export, [join(logDir, PARTITION)])],
+  ['stream', (logDir: string) => runCommand(Stream, [join(logDir, PARTITION), '--to', '-'])],
+  ['offsets', (logDir: string) => runCommand(Offsets, [logDir])],
+  ['epochs', (logDir: string) => runCommand(Epochs, [logDir])],
+  ['producers', (logDir: string) => runCommand(Producers, [logDir])],
+  ['transactions', (logDir: string) => runCommand(Transactions, [logDir])],
+  ['segments', (logDir: string) => runCommand(Segments, [logDir])],
+  ['stats', (logDir: string) => runCommand(Stats, [logDir])],
   [
     'diff',
-    (root: string) =>
-      runCommand(Diff, [join(root, PARTITION), join(FIXTURES, 'broker-4.1.0', PARTITION)]),
+    (logDir: string) =>
+      runCommand(Diff, [join(logDir, PARTITION), join(FIXTURES, 'broker-4.1.0', PARTITION)]),
   ],
 ] as const
 
@@ -92,39 +92,39 @@ const FILES = [
 
 describe.each(LOOKING)('kafkats %s does without a damaged file beside the logs', (command, run) => {
   it('gives the same answer, names the file, and writes nothing', async () => {
-    const root = copyRoot()
-    const whole = await run(root)
+    const logDir = copyLogDir()
+    const whole = await run(logDir)
     expect(whole.exitStatus).toBe(0)
     expect(whole.stderr).not.toContain('cannot be read')
     for (const [i, file] of FILES.entries()) {
       // The answer itself is in it.
       if (command === 'epochs' && file.endsWith('leader-epoch-checkpoint')) continue
-      const path = join(root, file)
+      const path = join(logDir, file)
       const bytes = readFileSync(path)
       writeFileSync(path, DAMAGES[i % DAMAGES.length] ?? '')
-      const before = folderState(root)
-      const { stdout, stderr, exitStatus } = await run(root)
+      const before = dirState(logDir)
+      const { stdout, stderr, exitStatus } = await run(logDir)
       expect({ file, stdout, exitStatus }).toEqual({ file, stdout: whole.stdout, exitStatus: 0 })
       const isUsed = !file.endsWith('quorum-state') && !['segments', 'stats'].includes(command)
       if (isUsed) expect(stderr).toContain(`${path} cannot be read and is left out`)
-      expect(folderState(root)).toEqual(before)
+      expect(dirState(logDir)).toEqual(before)
       writeFileSync(path, bytes)
     }
   })
 })
 
 describe.each([
-  ['topics', (root: string) => runCommand(Topics, [root])],
-  ['groups', (root: string) => runCommand(Groups, [root])],
-  ['metadata', (root: string) => runCommand(Metadata, [root])],
+  ['topics', (logDir: string) => runCommand(Topics, [logDir])],
+  ['groups', (logDir: string) => runCommand(Groups, [logDir])],
+  ['metadata', (logDir: string) => runCommand(Metadata, [logDir])],
 ] as const)('kafkats %s needs the metadata log alone', (_, run) => {
   it.each(['__cluster_metadata-0/quorum-state', 'meta.properties'])('not %s', async (file) => {
-    const root = copyRoot()
-    const whole = await run(root)
-    const path = join(root, file)
+    const logDir = copyLogDir()
+    const whole = await run(logDir)
+    const path = join(logDir, file)
     for (const damage of ['{"leaderId":1,', 'version=1\nnode.id=one\ncluster.id=x\n']) {
       writeFileSync(path, damage)
-      const { stdout, stderr, exitStatus } = await run(root)
+      const { stdout, stderr, exitStatus } = await run(logDir)
       expect(stderr).toContain(`${path} cannot be read and is left out`)
       expect(exitStatus).toBe(0)
       if (!stdout.includes('luster ')) expect(stdout).toBe(whole.stdout)
@@ -133,14 +133,14 @@ describe.each([
 })
 
 it('a file beside the logs that the disk does not give hides nothing either', async () => {
-  const root = copyRoot()
-  const whole = await runCommand(Read, [root, '--count'])
+  const logDir = copyLogDir()
+  const whole = await runCommand(Read, [logDir, '--count'])
   for (const file of FILES.filter((name) => !name.endsWith('quorum-state'))) {
-    const path = join(root, file)
+    const path = join(logDir, file)
     const bytes = readFileSync(path)
     rmSync(path)
     mkdirSync(path)
-    const { stdout, stderr, exitStatus } = await runCommand(Read, [root, '--count'])
+    const { stdout, stderr, exitStatus } = await runCommand(Read, [logDir, '--count'])
     expect({ file, stdout, exitStatus }).toEqual({ file, stdout: whole.stdout, exitStatus: 0 })
     expect(stderr).toContain(`${path} cannot be read and is left out`)
     // Nobody can write it again where a directory stands.
@@ -152,18 +152,18 @@ it('a file beside the logs that the disk does not give hides nothing either', as
 
 describe('serve --read-only', () => {
   it.each([...FILES, 'meta.properties'])('serves all without %s', async (file) => {
-    const root = copyRoot()
-    const path = join(root, file)
+    const logDir = copyLogDir()
+    const path = join(logDir, file)
     for (const damage of DAMAGES.slice(0, 2)) {
       writeFileSync(path, damage)
-      const before = folderState(root)
+      const before = dirState(logDir)
       {
-        await using broker = await startBroker({ dir: root, readOnly: true })
+        await using broker = await startBroker({ dir: logDir, readOnly: true })
         expect([...broker.logs.logs.keys()].sort()).toEqual([...KEYED, PARTITION])
         expect(broker.services.metadata.image.topics.get('payments')?.partitions.length).toBe(1)
         expect(broker.notes.join('\n')).toContain(path)
       }
-      expect(folderState(root)).toEqual(before)
+      expect(dirState(logDir)).toEqual(before)
     }
   })
 })

@@ -15,7 +15,7 @@ import { settingsFrom } from '../../src/sources/locate/topic-settings.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { KraftMetadataStore } from '../../src/server/metadata/kraft-metadata-store.ts'
 import { type ConfigProperties, diskFileSystem, PartitionWriter } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -32,9 +32,9 @@ const mapOf = (values: ConfigProperties = {}): Map<string, string> =>
 
 /** A partition in a log directory, with three closed segments that each have one record of the same key. */
 function partitionWith({ topic, broker, cluster }: Layers): string {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const topicId = randomUuid()
-  const store = KraftMetadataStore.open(root, {})
+  const store = KraftMetadataStore.open(logDir, {})
   const name = String(store.image.nodeId)
   store.apply([
     { kind: 'create-topic', name: 'events', topicId, partitionCount: 1, configs: mapOf(topic) },
@@ -42,7 +42,7 @@ function partitionWith({ topic, broker, cluster }: Layers): string {
     { kind: 'configure', resource: { type: 'broker', name: '' }, values: mapOf(cluster) },
   ])
   store.close()
-  const dir = join(root, 'events-0')
+  const dir = join(logDir, 'events-0')
   const writer = PartitionWriter.open(dir, { topicId, now: () => WRITTEN_MS })
   for (const value of 'abc') {
     const builder = new BatchBuilder()
@@ -58,7 +58,7 @@ const countIn = async (dir: string): Promise<number> => Number(await succeeds(Re
 const oneLine = (text: string): string => text.replace(/\s+/g, ' ')
 
 function lineOf(bytes: number): string {
-  const file = join(temporaryFolder(), 'line')
+  const file = join(temporaryDir(), 'line')
   writeFileSync(file, 'x'.repeat(bytes))
   return file
 }
@@ -67,8 +67,8 @@ test('each config comes from the strongest origin that sets it', () => {
   const broker = { 'log.roll.ms': '3', 'message.max.bytes': '3', 'log.retention.ms': '3' }
   const cluster = { ...broker, 'log.retention.ms': '4', 'log.retention.bytes': '4' }
   const topic = { 'segment.ms': '2', 'max.message.bytes': '2' }
-  const root = join(partitionWith({ topic, broker, cluster }), '..')
-  const node = new NodeLayout([root], { fs: diskFileSystem })
+  const logDir = join(partitionWith({ topic, broker, cluster }), '..')
+  const node = new NodeLayout([logDir], { fs: diskFileSystem })
   const configs = node.effectiveConfigsOf('events', { 'segment.ms': '1' })
   const names = ['segment.ms', 'max.message.bytes', 'retention.ms', 'retention.bytes', 'flush.ms']
   expect(names.map((name) => configs.get(name))).toMatchObject([
@@ -171,7 +171,7 @@ test.each([
 test('adopt and restore copy the defaults that a topic would miss, which info leaves out', async () => {
   const dir = partitionWith({ cluster: LAG, broker: { 'log.cleanup.policy': 'compact' } })
   expect(await succeeds(Info, dir, '--json')).not.toContain('lag.ms')
-  const into = join(temporaryFolder(), 'new')
+  const into = join(temporaryDir(), 'new')
   await succeeds(Adopt, dir, '--into', into)
   const copied = { 'min.compaction.lag.ms': '3600000', 'retention.ms': '-1' }
   expect(new NodeLayout([into], { fs: diskFileSystem }).configsOf('events')).toEqual(

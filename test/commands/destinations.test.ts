@@ -15,12 +15,12 @@ import Report from '../../src/commands/report.ts'
 import Restore from '../../src/commands/restore.ts'
 import Serve from '../../src/commands/serve.ts'
 import Truncate from '../../src/commands/truncate.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { exportRecords } from '../../src/operations/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { part } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -70,7 +70,7 @@ function archive(): string {
 
 beforeEach(() => {
   needLinux()
-  top = temporaryFolder()
+  top = temporaryDir()
   file(SEGMENT, BYTES)
   file('data/t-0/leader-epoch-checkpoint', '0\n1\n0 0\n')
   file('data/recovery-point-offset-checkpoint', '0\n0\n')
@@ -91,12 +91,12 @@ function table<T>(writers: Record<string, Writer>, kinds: Record<string, T>) {
 }
 
 async function expectRefusal(write: () => ReturnType<Writer>): Promise<void> {
-  const before = folderState(top)
+  const before = dirState(top)
   const { exitStatus, stderr } = await write()
   expect(stderr).toContain('cannot write')
   expect(stderr).not.toMatch(/--force|--resume/)
   expect(exitStatus).toBe(2)
-  expect(folderState(top)).toEqual(before)
+  expect(dirState(top)).toEqual(before)
 }
 
 describe('a file as the destination', () => {
@@ -237,7 +237,7 @@ describe('a file as the destination', () => {
 
   it('a pipe gets the Parquet that a file gets, also after a wrong guess of the types', async () => {
     await runCommand(Append, [at('j-0')], {
-      stdin: `${'{"a":1}\n'.repeat(SAMPLE_RECORDS)}{"b":2}\n`,
+      stdin: `${'{"a":1}\n'.repeat(TYPE_SAMPLE_RECORDS)}{"b":2}\n`,
     })
     const received = readFile(pipe())
     for (const name of ['pipe', 'out'])
@@ -282,9 +282,9 @@ describe('a directory as the destination', () => {
     '$command refuses $kind',
     async ({ write, make }) => {
       const to = make()
-      const before = folderState(at('data/t-0'))
+      const before = dirState(at('data/t-0'))
       expect([1, 2]).toContain((await write(at('data/t-0'), to)).exitStatus)
-      expect(folderState(at('data/t-0'))).toEqual(before)
+      expect(dirState(at('data/t-0'))).toEqual(before)
     },
   )
 

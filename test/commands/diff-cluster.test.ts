@@ -12,7 +12,7 @@ import Truncate from '../../src/commands/truncate.ts'
 import { judged } from '../support/cluster-histories/judged.ts'
 import { played, SCRIPTS } from '../support/cluster-histories/scripts.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -21,7 +21,7 @@ const NOW = ['--now', '2026-01-02T00:00:00Z']
 
 /** The parent of the log directories `1`, `2` and `3`, which have the same partition of a real Kafka and no metadata log. */
 function replicated(fixture: string): string {
-  const top = temporaryFolder()
+  const top = temporaryDir()
   const meta = readFileSync(join(FIXTURES, 'broker-4.1.0/meta.properties'), 'utf8')
   for (const id of ['1', '2', '3']) {
     cpSync(join(FIXTURES, fixture), join(top, id, basename(fixture)), { recursive: true })
@@ -55,7 +55,7 @@ test('a diverged cluster is the same in every way of naming it, and two paths st
   `)
   const brokers = [1, 2, 3].map((id) => join(dir, `broker${id}`))
   const partitions = brokers.map((each) => join(each, 'orders-0'))
-  const archive = join(temporaryFolder(), 'disks.tar.gz')
+  const archive = join(temporaryDir(), 'disks.tar.gz')
   execFileSync('tar', ['-czf', archive, '-C', dir, '.'])
   for (const paths of [
     brokers.toReversed(),

@@ -18,7 +18,7 @@ import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { expectedBatches } from '../support/expected.ts'
 
@@ -33,7 +33,7 @@ async function diff(a: string, b: string): Promise<ReplicaDiff & { exitStatus: n
 
 /** The same batches in a log with other segments. */
 function copiedLog(path: string, config: Record<string, string>): string {
-  const dir = join(temporaryFolder(), 'copy-0')
+  const dir = join(temporaryDir(), 'copy-0')
   const from = Log.open(join(FIXTURES, path), { readOnly: true })
   const to = Log.open(dir, { config })
   for (const batch of from.batches()) to.appendAsFollower(Buffer.from(batch.buffer))
@@ -43,8 +43,8 @@ function copiedLog(path: string, config: Record<string, string>): string {
 }
 
 describe('replicas', () => {
-  it.each(PARTITIONS)('of $path are the same', async ({ path, folder }) => {
-    const result = await diff(folder, path.includes('trimmed') ? folder : copyFixture(path))
+  it.each(PARTITIONS)('of $path are the same', async ({ path, folder: dir }) => {
+    const result = await diff(dir, path.includes('trimmed') ? dir : copyFixture(path))
     expect(result).toMatchObject({ same: true, exitStatus: 0, firstDifference: null })
     expect(result.commonOffset).toBe(Number(expectedBatches(path).at(-1)?.lastOffset))
   })
@@ -148,9 +148,9 @@ describe('replicas', () => {
 
 describe('log directories', () => {
   /** Two with the same partitions, in which `change` changes the second. */
-  function roots(change: (root: string) => void): readonly [string, string] {
-    const folder = temporaryFolder()
-    const paths = ['a', 'b'].map((name) => join(folder, name)) as [string, string]
+  function logDirs(change: (logDir: string) => void): readonly [string, string] {
+    const dir = temporaryDir()
+    const paths = ['a', 'b'].map((name) => join(dir, name)) as [string, string]
     for (const path of paths) {
       for (const name of ['keyed-0', 'keyed-1', 'orders-none-0']) {
         cpSync(join(FIXTURES, 'broker-4.1.0', name), join(path, name), { recursive: true })
@@ -161,37 +161,37 @@ describe('log directories', () => {
   }
   const lastLog = 'orders-none-0/00000000000000001800.log'
 
-  it.each<[string, number, string, (root: string) => void]>([
+  it.each<[string, number, string, (logDir: string) => void]>([
     ['the same', 0, '3 partitions are the same.', () => undefined],
     [
       'cut',
       4,
       'orders-none-0         1799        200          0',
-      (root) => truncateSync(join(root, lastLog), 0),
+      (logDir) => truncateSync(join(logDir, lastLog), 0),
     ],
     [
       'damaged',
       3,
       'orders-none-0         1974         25          0  B',
-      (root) => truncateSync(join(root, lastLog), 28_000),
+      (logDir) => truncateSync(join(logDir, lastLog), 28_000),
     ],
     [
       'missing',
       4,
       'Only in A: keyed-1',
-      (root) => rmSync(join(root, 'keyed-1'), { recursive: true }),
+      (logDir) => rmSync(join(logDir, 'keyed-1'), { recursive: true }),
     ],
   ])('are compared partition by partition: %s', async (_, status, text, change) => {
-    const run = await runCommand(Diff, [...roots(change)], { columns: 80 })
+    const run = await runCommand(Diff, [...logDirs(change)], { columns: 80 })
     expect(run.stdout).toContain(text)
     expect(run.exitStatus).toBe(status)
   })
 
   it('have an item for each partition as JSON, also for one that cannot be read', async () => {
-    const [a, b] = roots((root) => {
-      rmSync(join(root, lastLog))
-      mkdirSync(join(root, lastLog))
-      rmSync(join(root, 'keyed-1'), { recursive: true })
+    const [a, b] = logDirs((logDir) => {
+      rmSync(join(logDir, lastLog))
+      mkdirSync(join(logDir, lastLog))
+      rmSync(join(logDir, 'keyed-1'), { recursive: true })
     })
     const run = await runCommand(Diff, [b, a, '--json'])
     expect(parseJsonExact(run.stdout)).toMatchObject([
@@ -207,7 +207,7 @@ describe('a partition', () => {
   const disks = threeNodes()
   const [leader, forked] = [join(disks, 'node-1'), join(disks, 'node-3/forked-0')]
   function archiveOf(cwd: string, name: string): string {
-    const file = join(temporaryFolder(), 'leader.tar')
+    const file = join(temporaryDir(), 'leader.tar')
     createSync({ cwd, file }, [name])
     return file
   }
@@ -227,7 +227,7 @@ describe('a partition', () => {
   })
 
   it('gets a hint that names gzipped segments as the user knows them', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     mkdirSync(join(dir, 'forked-0'))
     for (const name of readdirSync(join(leader, 'forked-0')).filter((it) => it.endsWith('.log'))) {
       const bytes = readFileSync(join(leader, 'forked-0', name))
@@ -255,9 +255,9 @@ describe('the exit status', () => {
   })
 
   it('is 3 for damage in both, with everything that only one has', async () => {
-    const folder = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
+    const dir = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
     const whole = join(FIXTURES, CRASHED)
-    expect(await diff(whole, folder)).toMatchObject({
+    expect(await diff(whole, dir)).toMatchObject({
       same: false,
       firstDifference: { offset: 175, b: null },
       onlyA: { batches: 1 },
@@ -266,7 +266,7 @@ describe('the exit status', () => {
       moreDamage: 0,
       exitStatus: 3,
     })
-    expect(await diff(folder, folder)).toMatchObject({
+    expect(await diff(dir, dir)).toMatchObject({
       same: false,
       firstDifference: null,
       damage: [{ replica: 'a' }, { replica: 'b' }],
@@ -275,9 +275,9 @@ describe('the exit status', () => {
   })
 
   it('is 2 for a log directory or one directory, 1 for a missing path', async () => {
-    const folder = join(FIXTURES, CRASHED)
-    expect((await runCommand(Diff, [folder, join(FIXTURES, 'broker-4.1.0')])).exitStatus).toBe(2)
-    expect((await runCommand(Diff, [folder])).exitStatus).toBe(2)
-    expect((await runCommand(Diff, [folder, '/no/such-0'])).exitStatus).toBe(1)
+    const dir = join(FIXTURES, CRASHED)
+    expect((await runCommand(Diff, [dir, join(FIXTURES, 'broker-4.1.0')])).exitStatus).toBe(2)
+    expect((await runCommand(Diff, [dir])).exitStatus).toBe(2)
+    expect((await runCommand(Diff, [dir, '/no/such-0'])).exitStatus).toBe(1)
   })
 })

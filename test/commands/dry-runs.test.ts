@@ -16,8 +16,8 @@ import { commandClasses } from '../support/command-classes.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { busyBroker, CHANGES, PARTITION, TOPIC } from '../support/folders/busy-broker.ts'
 import { numberedBatch } from '../support/folders/numbered-log.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -26,32 +26,32 @@ const classes = await commandClasses()
 const NOTE = 'must be stopped for the real run'
 const ACTIVE = logFileName(18n)
 
-function run(line: string, root: string, stdin = 'key,value\na,1\n') {
-  const [id, ...argv] = shellWords(line).map((word) => word.replace(/^@/, () => root))
+function run(line: string, logDir: string, stdin = 'key,value\na,1\n') {
+  const [id, ...argv] = shellWords(line).map((word) => word.replace(/^@/, () => logDir))
   return runCommand(classes.get(id), argv, { stdin })
 }
 
 /** Holds the lock of a log directory as Kafka does. */
-function lock(root: string): string {
+function lock(logDir: string): string {
   needLinux()
-  const fd = openSync(join(root, '.lock'), 'w')
+  const fd = openSync(join(logDir, '.lock'), 'w')
   onTestFinished(() => closeSync(fd))
   expect(tryPosixLock(fd)).toBe('acquired')
-  return root
+  return logDir
 }
 
 function running(isCompacted = false) {
   const home = busyBroker(isCompacted)
-  const root = lock(join(home, 'd1'))
-  return { home, root, inLog: (name: string) => join(root, PARTITION, name) }
+  const logDir = lock(join(home, 'd1'))
+  return { home, root: logDir, inLog: (name: string) => join(logDir, PARTITION, name) }
 }
 
 test('beside serve, each dry run has the plan that it has after the stop', async () => {
-  const root = temporaryFolder()
-  const broker = await served({ dir: root, topics: { orders: { partitions: 1 } } })
+  const logDir = temporaryDir()
+  const broker = await served({ dir: logDir, topics: { orders: { partitions: 1 } } })
   const to = `-b 127.0.0.1:${broker.address.port} --topic orders`
   for (const value of [1, 2, 3])
-    expect((await run(`append ${to} -K :`, root, `a:${value}\nb:${value}\n`)).exitStatus).toBe(0)
+    expect((await run(`append ${to} -K :`, logDir, `a:${value}\nb:${value}\n`)).exitStatus).toBe(0)
   const lines = [
     'recover @/orders-0',
     'reindex @/orders-0',
@@ -66,7 +66,7 @@ test('beside serve, each dry run has the plan that it has after the stop', async
   const plans = async (isNoted: boolean) => {
     const all = []
     for (const line of lines) {
-      const { exitStatus, stdout, stderr } = await run(`${line} --dry-run --json`, root)
+      const { exitStatus, stdout, stderr } = await run(`${line} --dry-run --json`, logDir)
       expect([line, exitStatus, stderr.includes(NOTE)], stdout).toEqual([line, 0, isNoted])
       // Closing the log completes its indexes, so their sizes are not known before.
       const { filesChanged = [], ...plan } = JSON.parse(stdout) as {
@@ -76,7 +76,7 @@ test('beside serve, each dry run has the plan that it has after the stop', async
     }
     return all
   }
-  const logState = () => folderState(join(root, 'orders-0'))
+  const logState = () => dirState(join(logDir, 'orders-0'))
   const before = logState()
   const beside = await plans(true)
   expect(logState()).toEqual(before)
@@ -85,30 +85,30 @@ test('beside serve, each dry run has the plan that it has after the stop', async
 })
 
 test('a reset of offsets and the undoing of a repair are planned beside a broker', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const cut = await run('truncate @/orders-none-0 --to-offset 5 --yes --json', root)
+  const logDir = copyFixture('broker-4.1.0')
+  const cut = await run('truncate @/orders-none-0 --to-offset 5 --yes --json', logDir)
   const { backup } = JSON.parse(cut.stdout) as { backup: string }
   const reset = 'groups @ --reset-offsets --group billing --topic payments --to-earliest'
-  const before = folderState(lock(root))
+  const before = dirState(lock(logDir))
   for (const [plan, real] of [
     [reset, `${reset} --execute`],
     [`restore '${backup}' --dry-run`, `restore '${backup}'`],
   ]) {
-    const { exitStatus, stderr } = await run(plan, root)
+    const { exitStatus, stderr } = await run(plan, logDir)
     expect([exitStatus, stderr]).toEqual([0, expect.stringContaining(NOTE)])
-    expect((await run(real, root)).exitStatus).toBe(1)
+    expect((await run(real, logDir)).exitStatus).toBe(1)
   }
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
 })
 
 test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps segments'])(
   'no step is damage in which a broker %s',
   async (name) => {
-    const { home, root } = running(name === 'swaps segments')
+    const { home, root: logDir } = running(name === 'swaps segments')
     for (const [index, step] of CHANGES[name]().steps.entries()) {
       step(home)
       for (const command of ['recover', 'reindex']) {
-        const { exitStatus, output } = await run(`${command} @/${PARTITION} --dry-run`, root)
+        const { exitStatus, output } = await run(`${command} @/${PARTITION} --dry-run`, logDir)
         expect(exitStatus, `step ${index}, ${command}: ${output}`).toBe(0)
       }
     }
@@ -118,8 +118,8 @@ test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps 
 test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps segments'])(
   'a dry run keeps the files that it saw first when a broker %s',
   (name) => {
-    const { home, root } = running()
-    const dir = join(root, PARTITION)
+    const { home, root: logDir } = running()
+    const dir = join(logDir, PARTITION)
     const disk = new DryRunDisk({ isRepair: true })
     onTestFinished(() => disk.close())
     const seen = () => disk.list(dir).map((file) => [file, disk.readFile(join(dir, file), 1e6)])
@@ -130,10 +130,10 @@ test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps 
 )
 
 test('a batch that is being written into preallocated space is no damage', async () => {
-  const { root, inLog } = running()
+  const { root: logDir, inLog } = running()
   appendFileSync(inLog(ACTIVE), numberedBatch({ at: 24, times: [240, 250] }).subarray(0, 65))
   truncateSync(inLog(ACTIVE), 4096)
-  expect(await recover(join(root, PARTITION), { dryRun: true })).toMatchObject({
+  expect(await recover(join(logDir, PARTITION), { dryRun: true })).toMatchObject({
     logEndOffset: 24n,
     bytesRemoved: 0,
     filesChanged: [],
@@ -141,10 +141,10 @@ test('a batch that is being written into preallocated space is no damage', async
 })
 
 test('a partition that the broker has yet to create is not lost', async () => {
-  const { home, root } = running()
+  const { home, root: logDir } = running()
   const [, ...withoutMetadata] = CHANGES['removes the partition']().steps
   for (const step of withoutMetadata) step(home)
-  const { exitStatus, output } = await run(`recover @ '${join(home, 'd2')}' --dry-run`, root)
+  const { exitStatus, output } = await run(`recover @ '${join(home, 'd2')}' --dry-run`, logDir)
   expect(exitStatus, output).toBe(0)
 })
 
@@ -165,16 +165,16 @@ test.each([
 ] satisfies [string, string, string, (path: string) => void][])(
   'beside a broker, %s is damage for %s',
   async (_, command, name, harm) => {
-    const { root, inLog } = running()
+    const { root: logDir, inLog } = running()
     harm(inLog(name))
-    const { exitStatus, output } = await run(`${command} @ --topic ${TOPIC} --dry-run`, root)
+    const { exitStatus, output } = await run(`${command} @ --topic ${TOPIC} --dry-run`, logDir)
     expect(exitStatus, output).toBe(3)
   },
 )
 
 test('the disk of a dry run refuses every change', () => {
-  const root = copyFixture('broker-4.1.0')
-  const [path, other] = [join(root, 'meta.properties'), join(root, 'new')]
+  const logDir = copyFixture('broker-4.1.0')
+  const [path, other] = [join(logDir, 'meta.properties'), join(logDir, 'new')]
   const disk = new DryRunDisk({ isRepair: true })
   for (const change of [
     () => disk.open(path, 'read-write'),

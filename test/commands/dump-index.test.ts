@@ -6,7 +6,7 @@ import DumpIndex from '../../src/commands/dump-index.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { expectedDump } from '../support/expected.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 
 const run = (...argv: string[]): Promise<CommandRun> => runCommand(DumpIndex, argv)
@@ -70,8 +70,8 @@ it('draws where the entries point, and prints them side by side', async () => {
   ).toBeLessThan(81)
 })
 
-it.each(PARTITIONS)('finds every entry of $path valid', async ({ folder }) => {
-  const { stdout, stderr, exitStatus } = await run(folder, '--check')
+it.each(PARTITIONS)('finds every entry of $path valid', async ({ folder: dir }) => {
+  const { stdout, stderr, exitStatus } = await run(dir, '--check')
   expect(stdout).not.toContain('!')
   expect(stdout).toContain('against the log: all intact')
   expect({ stderr, exitStatus }).toEqual({ stderr: '', exitStatus: 0 })
@@ -89,11 +89,11 @@ it('finds the same segment by any of its files, and by its base', async () => {
 })
 
 it('prints as Kafka does', async () => {
-  const folder = fixture('broker-4.1.0/payments-0')
+  const dir = fixture('broker-4.1.0/payments-0')
   const expected = expectedDump('broker-4.1.0/payments-0')
-  const { stdout } = await run(join(folder, '20'), '--format', 'kafka', '--check')
+  const { stdout } = await run(join(dir, '20'), '--format', 'kafka', '--check')
   const names = ['.index', '.timeindex', '.txnindex'].map((type) => `00000000000000000020${type}`)
-  expect(stdout.replaceAll(`${folder}/`, '')).toBe(names.map((name) => expected.get(name)).join(''))
+  expect(stdout.replaceAll(`${dir}/`, '')).toBe(names.map((name) => expected.get(name)).join(''))
 })
 
 it('prints one index as JSON', async () => {
@@ -246,7 +246,7 @@ it.each([
 })
 
 it('draws the time index of a large segment by its offset index', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const lines = Array.from({ length: 400 }, (_, i) => ({ timestamp: i, value: 'x'.repeat(1000) }))
   const stdin = lines.map((line) => JSON.stringify(line)).join('\n')
   await runCommand(Append, [dir, '--input=ndjson', '--batch-size=1'], { stdin })

@@ -9,7 +9,7 @@ import { Source } from '../../src/sources/locate/source.ts'
 import { CountingFileSystem } from '../support/counting-file-system.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { sizedLog } from '../support/folders/sized-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { flip, logsOf, nth, storedBatches } from '../support/folders/written-replicas.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -134,7 +134,7 @@ describe('decoders', () => {
     ['text', /value 400 B\n.*\n +value +400 bytes\n/g],
     ['kafka', /valueSize: 400 .* payload: 400 bytes\n/g],
   ])('are awaited, and --format %s keeps the stored sizes', async (format, expected) => {
-    const module = join(temporaryFolder(), 'decoder.mjs')
+    const module = join(temporaryDir(), 'decoder.mjs')
     writeFileSync(module, 'export default async (bytes) => `${bytes.length} bytes`')
     const { stdout } = await runCommand(Dump, [
       sizedLog({ batches: 2 }),

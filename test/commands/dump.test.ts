@@ -14,7 +14,7 @@ import Dump from '../../src/commands/dump.ts'
 import { expectedBatches, type ExpectedBatch } from '../support/expected.ts'
 import { copyFixture, DAMAGES, FIXTURES } from '../support/fixtures.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const run = (...argv: string[]): Promise<CommandRun> => runCommand(Dump, argv)
 const fixture = (path: string): string => join(FIXTURES, path)
@@ -156,7 +156,7 @@ describe('text', () => {
   })
 
   it('keeps control characters of a record from the terminal', async () => {
-    const path = join(temporaryFolder(), LOG)
+    const path = join(temporaryDir(), LOG)
     const bytes = readFileSync(fixture(`legacy/v0-none-0/${LOG}`)).subarray(0, 83)
     bytes.write('\u001b[2J', 40)
     bytes.writeUInt32BE(crc32(bytes.subarray(16)), 12)
@@ -173,10 +173,10 @@ describe('text', () => {
   })
 
   it('dumps all files of a directory, and of the partitions in a log directory', async () => {
-    const folder = await run(fixture('crash/ledger-0'))
-    expect(folder.stdout.match(/^\/[^:]+: /gm)).toHaveLength(14)
-    const root = await run(fixture('crash'))
-    expect(root.stdout).toBe(folder.stdout)
+    const dir = await run(fixture('crash/ledger-0'))
+    expect(dir.stdout.match(/^\/[^:]+: /gm)).toHaveLength(14)
+    const logDir = await run(fixture('crash'))
+    expect(logDir.stdout).toBe(dir.stdout)
   })
 })
 
@@ -211,7 +211,7 @@ describe('damage', () => {
   })
 
   it('leaves records that are shown as unproven, if the batch is not compressed', async () => {
-    const path = join(temporaryFolder(), LOG)
+    const path = join(temporaryDir(), LOG)
     const bytes = readFileSync(fixture(`broker-4.1.0/orders-none-0/${LOG}`))
     bytes.write('ORDER', bytes.indexOf('order', 3627))
     writeFileSync(path, bytes.subarray(0, 10_000))
@@ -247,7 +247,7 @@ describe('damage', () => {
   })
 
   it('finds the next batch after a size that is none', async () => {
-    const path = join(temporaryFolder(), LOG)
+    const path = join(temporaryDir(), LOG)
     const bytes = readFileSync(fixture(`broker-4.1.0/orders-none-0/${LOG}`))
     bytes.writeInt32BE(7, 3627 + 8)
     writeFileSync(path, bytes)
@@ -265,7 +265,7 @@ describe('damage', () => {
   })
 
   it('finds it after a size that reaches beyond the end, too', async () => {
-    const path = join(temporaryFolder(), LOG)
+    const path = join(temporaryDir(), LOG)
     const bytes = readFileSync(fixture(`broker-4.1.0/orders-none-0/${LOG}`))
     bytes.writeInt32BE(0x7fffff00, 3627 + 8)
     writeFileSync(path, bytes)
@@ -327,12 +327,12 @@ describe('damage', () => {
 
 describe('files', () => {
   it('left by compaction or deletion are read by their kind', async () => {
-    const folder = temporaryFolder()
+    const dir = temporaryDir()
     const plain = fixture(`broker-4.1.0/keyed-0/${LOG}`)
     const expected = await run(plain, '--format', 'kafka')
     for (const suffix of ['.deleted', '.cleaned', '.swap']) {
-      copyFileSync(plain, join(folder, LOG + suffix))
-      const { stdout } = await run(join(folder, LOG + suffix), '--format', 'kafka')
+      copyFileSync(plain, join(dir, LOG + suffix))
+      const { stdout } = await run(join(dir, LOG + suffix), '--format', 'kafka')
       expect(stdout.split('\n').slice(1)).toEqual(expected.stdout.split('\n').slice(1))
     }
   })
@@ -344,7 +344,7 @@ describe('files', () => {
     expect(stdout).toContain(' SnapshotHeader {"version":0,"lastContainedLogTimestamp":')
     expect(stdout).toContain(' SnapshotFooter {"version":0}\n')
     expect(exitStatus).toBe(0)
-    const numbered = join(temporaryFolder(), '00000000000000000042-0000000007.checkpoint')
+    const numbered = join(temporaryDir(), '00000000000000000042-0000000007.checkpoint')
     copyFileSync(bootstrap, numbered)
     const named = await run(numbered, '--format', 'kafka')
     expect(named.stdout).toContain('\nSnapshot end offset: 42, epoch: 7\n')
@@ -355,7 +355,7 @@ describe('files', () => {
     expect(identity.stdout).toContain('"name":"cluster.id","value":"OhBtE3USSg6flJqCxqDQDw"}')
     const quorum = await run(fixture('broker-4.1.0/__cluster_metadata-0/quorum-state'))
     expect(quorum.stdout).toContain('leaderEpoch           3\n')
-    const marker = join(temporaryFolder(), '.kafka_cleanshutdown')
+    const marker = join(temporaryDir(), '.kafka_cleanshutdown')
     writeFileSync(marker, '{"version":0,"brokerEpoch":18}')
     expect((await run(marker)).stdout).toContain('brokerEpoch           18\n')
     writeFileSync(marker, '') // before Kafka 3.8

@@ -21,20 +21,23 @@ async function epochsOf(dir: string): Promise<Row[]> {
 }
 
 describe('leader epochs', () => {
-  it.each(PARTITIONS)('hold the batches of $path that carry them', async ({ path, folder }) => {
-    const epochs = await epochsOf(folder)
-    for (const [index, { startOffset, endOffset }] of epochs.entries()) {
-      expect(startOffset).toBeLessThanOrEqual(endOffset)
-      expect(epochs[index + 1]?.startOffset ?? endOffset).toBe(endOffset)
-    }
-    const first = epochs[0]?.startOffset ?? 0
-    const batches = expectedBatches(path).filter(({ v2 }) => v2 !== undefined)
-    for (const { baseOffset, lastOffset, v2 } of batches) {
-      if (lastOffset < BigInt(first)) continue
-      const epoch = epochs.find(({ endOffset }) => baseOffset < BigInt(endOffset))
-      expect(epoch?.epoch).toBe(v2?.partitionLeaderEpoch)
-    }
-  })
+  it.each(PARTITIONS)(
+    'hold the batches of $path that carry them',
+    async ({ path, folder: dir }) => {
+      const epochs = await epochsOf(dir)
+      for (const [index, { startOffset, endOffset }] of epochs.entries()) {
+        expect(startOffset).toBeLessThanOrEqual(endOffset)
+        expect(epochs[index + 1]?.startOffset ?? endOffset).toBe(endOffset)
+      }
+      const first = epochs[0]?.startOffset ?? 0
+      const batches = expectedBatches(path).filter(({ v2 }) => v2 !== undefined)
+      for (const { baseOffset, lastOffset, v2 } of batches) {
+        if (lastOffset < BigInt(first)) continue
+        const epoch = epochs.find(({ endOffset }) => baseOffset < BigInt(endOffset))
+        expect(epoch?.epoch).toBe(v2?.partitionLeaderEpoch)
+      }
+    },
+  )
 
   it('are 0, 2 and 4 in a broker that was started three times', async () => {
     expect(await epochsOf(join(FIXTURES, 'broker-4.1.0/payments-0'))).toEqual([

@@ -14,8 +14,8 @@ import Verify from '../../src/commands/verify.ts'
 import { crc32c } from '../../src/base/bytes/checksum.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -71,7 +71,7 @@ function filesOf(dir: string): Record<string, string> {
 }
 
 async function partitionOf(lines: readonly string[], ...flags: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const stdin = lines.map((line) => `${line}\n`).join('')
   await runCommand(Append, [dir, '--key-separator', ':', ...flags], { stdin })
   return dir
@@ -177,10 +177,10 @@ describe('erase', () => {
     const before = filesOf(dir)
     const first = await erase(dir, '--offset', '5')
     const second = await erase(dir, '--offset', '6-9')
-    const erased = folderState(dir)
+    const erased = dirState(dir)
     const early = await runCommand(Restore, [first.backup])
     expect(early.stderr).toContain('the backup cannot be restored')
-    expect(folderState(dir)).toEqual(erased)
+    expect(dirState(dir)).toEqual(erased)
     for (const { backup } of [second, first])
       expect((await runCommand(Restore, [backup])).exitStatus).toBe(0)
     expect(filesOf(dir)).toEqual(before)
@@ -206,25 +206,25 @@ describe('erase', () => {
 
   it('asks in a terminal', async () => {
     const dir = await partitionOf(['a:1', 'b:2'])
-    const before = folderState(dir)
+    const before = dirState(dir)
     const refused = await runCommand(Erase, [dir, '--key', 'a'], { terminal: true, stdin: 'n\n' })
     expect(refused.stderr).toMatch(/1 record would be erased, at offset 0\.[^]*Do it\?/)
     expect(refused.exitStatus).toBe(1)
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     await runCommand(Erase, [dir, '--key', 'a', '--yes'], { terminal: true })
     expect(await recordsOf(dir)).toHaveLength(1)
   })
 })
 
 describe('erase changes nothing', () => {
-  const root = copyFixture('broker-4.1.0')
-  const damaged = join(root, 'orders-none-0')
+  const logDir = copyFixture('broker-4.1.0')
+  const damaged = join(logDir, 'orders-none-0')
   writeFileSync(
     join(damaged, FIRST_LOG),
     readFileSync(join(damaged, FIRST_LOG)).fill(0, 9000, 9004),
   )
-  cpSync(join(root, 'keyed-0', FIRST_LOG), join(root, 'keyed-1', `${FIRST_LOG}.deleted`))
-  const before = folderState(root)
+  cpSync(join(logDir, 'keyed-0', FIRST_LOG), join(logDir, 'keyed-1', `${FIRST_LOG}.deleted`))
+  const before = dirState(logDir)
 
   it.each<readonly [string, readonly string[], number, string]>([
     ['keyed-0', ['--offset', '1', '--dry-run'], 0, '1 record would be erased'],
@@ -236,19 +236,19 @@ describe('erase changes nothing', () => {
     ['__cluster_metadata-0', ['--offset', '3'], 2, 'is the metadata log'],
     ['orders-none-0', ['--offset', '1'], 3, FIRST_LOG],
   ])('in %s with %j', async (name, flags, status, words) => {
-    const { output, exitStatus } = await runCommand(Erase, [join(root, name), ...flags])
+    const { output, exitStatus } = await runCommand(Erase, [join(logDir, name), ...flags])
     expect(output).toContain(words)
     expect(exitStatus).toBe(status)
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('if recovery would remove valid records, unless that is accepted', async () => {
     const dir = copyFixture('damaged/flip-mid-segment/before/ledger-0')
-    const state = folderState(dir)
+    const state = dirState(dir)
     const refused = await runCommand(Erase, [dir, '--offset', '1', '--no-backup', '--yes'])
     expect(refused.stderr).toContain('--accept-loss')
     expect(refused.exitStatus).not.toBe(0)
-    expect(folderState(dir)).toEqual(state)
+    expect(dirState(dir)).toEqual(state)
     expect((await erase(dir, '--offset', '1', '--accept-loss')).recordsErased).toBe(1)
   })
 

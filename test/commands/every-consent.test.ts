@@ -7,9 +7,9 @@ import { describe, expect, it, vi } from 'vitest'
 import { commandClasses } from '../support/command-classes.ts'
 import { DAMAGES, FIXTURES } from '../support/fixtures.ts'
 import { LOG_HARMS, type LogHarm } from '../support/folders/log-harms.ts'
-import { smallRoot } from '../support/folders/small-root.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { smallLogDir } from '../support/folders/small-root.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partitionsIn } from '../support/folders/unservable.ts'
 import { addressOf, source } from '../support/mirrored.ts'
 import { partOfRow } from '../support/part.ts'
@@ -61,7 +61,7 @@ const WRITERS: readonly Writer[] = [
 ]
 
 function copyOf(dir: string): string {
-  const copy = join(temporaryFolder(), basename(dir))
+  const copy = join(temporaryDir(), basename(dir))
   cpSync(dir, copy, { recursive: true, preserveTimestamps: true })
   return copy
 }
@@ -76,7 +76,7 @@ async function validRecords(dir: string): Promise<Map<number, string>> {
 }
 
 async function served(argv: readonly string[]): Promise<CommandRun> {
-  const ready = join(temporaryFolder(), 'ready')
+  const ready = join(temporaryDir(), 'ready')
   let isOver = false
   const flags = ['--listen=127.0.0.1:0', '--ready-file', ready]
   const running = runCommand(COMMANDS.get('serve'), [...argv, ...flags])
@@ -88,21 +88,21 @@ async function served(argv: readonly string[]): Promise<CommandRun> {
 
 /** @param dir a partition directory, alone in its temporary directory with what lies beside it */
 async function expectNothingTaken([line, names]: Writer, dir: string): Promise<CommandRun> {
-  const root = dirname(dir)
+  const logDir = dirname(dir)
   const words: Record<string, () => string | Promise<string>> = {
     DIR: () => dir,
-    ROOT: () => root,
+    ROOT: () => logDir,
     TOPIC: () => basename(dir).replace(/-\d+$/, ''),
-    OUT: () => join(temporaryFolder(), 'out'),
+    OUT: () => join(temporaryDir(), 'out'),
     INTACT: () => join(FIXTURES, 'broker-4.1.0/keyed-0'),
-    TWIN: () => copyOf(root),
+    TWIN: () => copyOf(logDir),
     ROWS: () => {
-      const path = join(temporaryFolder(), 'rows.csv')
+      const path = join(temporaryDir(), 'rows.csv')
       writeFileSync(path, 'key,value\nk,v\n')
       return path
     },
     EXPORT: () => {
-      const path = join(temporaryFolder(), 'export.csv')
+      const path = join(temporaryDir(), 'export.csv')
       writeFileSync(path, 'topic,partition,offset,key,value\npayments,0,0,a,v\npayments,1,0,b,v\n')
       return path
     },
@@ -111,23 +111,25 @@ async function expectNothingTaken([line, names]: Writer, dir: string): Promise<C
   const [id, ...argv] = await Promise.all(
     shellWords(line).map(async (word) => (await words[word]?.()) ?? word),
   )
-  const [records, files] = [await validRecords(dir), folderState(root)]
+  const [records, files] = [await validRecords(dir), dirState(logDir)]
   const run = await (id === 'serve' ? served(argv) : runCommand(COMMANDS.get(id), argv))
   expect(run.output, line).not.toMatch(/KAFKATS_INTERNAL|This is unexpected/)
   // A refusal must be about the directory. A line with a wrong argument would take nothing either.
-  const isAboutIt = [root, dir].some((path) => run.output.includes(basename(path)))
+  const isAboutIt = [logDir, dir].some((path) => run.output.includes(basename(path)))
   expect(run.exitStatus !== 2 || isAboutIt, `${line}: ${run.output}`).toBe(true)
   const left = await validRecords(dir)
   const taken = [...records].filter(([at, text]) => left.get(at) !== text && !names?.(at))
   if (taken.length === 0) return run
   if (id === 'serve' && run.exitStatus === 0) {
     // Like Kafka, a broker cuts a log at damage after a crash. It keeps a backup.
-    expect(existsSync(join(root, '.kafka_cleanshutdown')), run.output).toBe(true)
-    expect(readdirSync(root, { recursive: true }).join(), run.output).toMatch(/kafkats-cut-|-stray/)
+    expect(existsSync(join(logDir, '.kafka_cleanshutdown')), run.output).toBe(true)
+    expect(readdirSync(logDir, { recursive: true }).join(), run.output).toMatch(
+      /kafkats-cut-|-stray/,
+    )
     return run
   }
   expect(run.exitStatus, `${line} has taken ${taken.length} records: ${run.output}`).not.toBe(0)
-  expect(folderState(root), line).toEqual(files)
+  expect(dirState(logDir), line).toEqual(files)
   return run
 }
 
@@ -146,15 +148,15 @@ const HARMS = Object.entries(LOG_HARMS).flatMap(([what, harm]) =>
   ]),
 )
 
-function harmed(root: string, partition: string, harm: LogHarm): string {
-  const dir = join(copyOf(root), partition)
+function harmed(logDir: string, partition: string, harm: LogHarm): string {
+  const dir = join(copyOf(logDir), partition)
   harm(dir)
   return dir
 }
 
 /** The directories with partitions in `fixtures/cases`. */
 function reportedCases(): string[] {
-  const cases = temporaryFolder()
+  const cases = temporaryDir()
   for (const name of readdirSync(join(FIXTURES, 'cases'))) {
     const from = join(FIXTURES, 'cases', name)
     if (name.endsWith('.tar.gz')) execFileSync('tar', ['-xzf', from, '-C', cases])
@@ -165,11 +167,11 @@ function reportedCases(): string[] {
   return [...new Set(partitions.map(dirname))].filter((it) => partitionsIn(it).length > 0).sort()
 }
 
-const SMALL = smallRoot(2, { 'internal.segment.bytes': '800' })
+const SMALL = smallLogDir(2, { 'internal.segment.bytes': '800' })
 const SCENES: readonly (readonly [name: string, make: () => string])[] = [
   ...DAMAGES.map(({ name, before }) => [name, () => copyOf(before)] as const),
   ...reportedCases().map(
-    (root) => [basename(root), () => join(copyOf(root), partitionsIn(root)[0])] as const,
+    (logDir) => [basename(logDir), () => join(copyOf(logDir), partitionsIn(logDir)[0])] as const,
   ),
   ...HARMS.map(([name, harm]) => [name, () => harmed(SMALL, 'payments-0', harm)] as const),
 ]
@@ -203,11 +205,11 @@ describe('a later partition counts as the first does', () => {
       for (const writer of partOfRow(row, OF_SEVERAL, OF_SEVERAL.length)) {
         const first = await expectNothingTaken(writer, harmed(SMALL, 'payments-0', harm))
         const dir = harmed(SMALL, 'payments-1', harm)
-        const files = folderState(dirname(dir))
+        const files = dirState(dirname(dir))
         const { exitStatus, output } = await expectNothingTaken(writer, dir)
         expect(exitStatus, `${writer[0]}: ${output}`).toBe(first.exitStatus)
         if (exitStatus !== 0 && TO_TOPIC.includes(writer))
-          expect(folderState(dirname(dir)), writer[0]).toEqual(files)
+          expect(dirState(dirname(dir)), writer[0]).toEqual(files)
       }
     },
   )
@@ -221,21 +223,21 @@ it.each([...new Set([...WRITERS, ...OF_SEVERAL])])('%s works on a sound log', as
 /** These write only to partitions of their own kind. */
 const OTHERS: Record<string, (harm: LogHarm) => Promise<void>> = {
   async groups(harm) {
-    const root = await smallBackup()
+    const logDir = await smallBackup()
     const reset = 'groups ROOT --group g --topic t --reset-offsets --to-latest --execute'
     for (let n = 0; n < 2; n++) {
-      const sound = await expectNothingTaken([reset], join(root, '__consumer_offsets-1'))
+      const sound = await expectNothingTaken([reset], join(logDir, '__consumer_offsets-1'))
       expect(sound.exitStatus, sound.output).toBe(0)
     }
-    await expectNothingTaken([reset], harmed(root, '__consumer_offsets-1', harm))
+    await expectNothingTaken([reset], harmed(logDir, '__consumer_offsets-1', harm))
   },
   async mirror(harm) {
     const broker = await source({ dir: copyOf(SMALL) })
     const line = `mirror ROOT --once --keep forever --bootstrap-server ${addressOf(broker)}`
-    const root = temporaryFolder()
-    const sound = await expectNothingTaken([line], join(root, 'payments-0'))
+    const logDir = temporaryDir()
+    const sound = await expectNothingTaken([line], join(logDir, 'payments-0'))
     expect(sound.exitStatus, sound.output).toBe(0)
-    await expectNothingTaken([line], harmed(root, 'payments-0', harm))
+    await expectNothingTaken([line], harmed(logDir, 'payments-0', harm))
   },
 }
 

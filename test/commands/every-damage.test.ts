@@ -13,14 +13,14 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/records/layout.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
+import { lookingLines, lookingLogDirLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
-import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
+import { type Named, outcomeOf, READERS, Refusal, logDirWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
 import { newTarget } from '../support/restore.ts'
 import { adopt } from '../support/whole-steps.ts'
@@ -121,18 +121,18 @@ const readersNamed = (names: string) =>
   Object.entries(READERS).filter(([name]) => names.split(' ').includes(name))
 
 const TOPIC = 'orders-none'
-const intact = rootWith(temporaryFolder(), [`${TOPIC}-0`, '__consumer_offsets-0'])
+const intact = logDirWith(temporaryDir(), [`${TOPIC}-0`, '__consumer_offsets-0'])
 const answers = new Map<string, number>()
 
-function namedFor(reader: string, root: string): Named {
-  if (reader === 'copy') return { paths: [join(root, `${TOPIC}-0`)] }
-  return reader === 'serve' ? { paths: [root] } : { paths: [root], topic: TOPIC }
+function namedFor(reader: string, logDir: string): Named {
+  if (reader === 'copy') return { paths: [join(logDir, `${TOPIC}-0`)] }
+  return reader === 'serve' ? { paths: [logDir] } : { paths: [logDir], topic: TOPIC }
 }
 
 function harmed(which: 'first' | 'last', harm: Harm): string {
-  const root = temporaryFolder()
-  cpSync(intact, root, { recursive: true })
-  const dir = join(root, `${TOPIC}-0`)
+  const logDir = temporaryDir()
+  cpSync(intact, logDir, { recursive: true })
+  const dir = join(logDir, `${TOPIC}-0`)
   const path = join(
     dir,
     logFileName(segmentBases(diskFileSystem, dir).at(which === 'first' ? 0 : -1) ?? 0n),
@@ -145,17 +145,17 @@ function harmed(which: 'first' | 'last', harm: Harm): string {
       Array.from(batchesIn(bytes), ({ place }) => place.position ?? 0),
     ),
   )
-  return root
+  return logDir
 }
 
 const statusOf = async (...words: string[]): Promise<number> =>
   (await runLine(words.map(shellQuoted).join(' '))).exitStatus
 
 /** Expects the plan of a restore to have the status of `verify`, and returns that. */
-async function expectRestoreToAgree(root: string, topic = TOPIC): Promise<number> {
+async function expectRestoreToAgree(logDir: string, topic = TOPIC): Promise<number> {
   const { flags } = await newTarget()
-  const status = await statusOf('verify', root, '--topic', topic)
-  expect(await statusOf('restore', root, '--topic', topic, '--dry-run', ...flags)).toBe(status)
+  const status = await statusOf('verify', logDir, '--topic', topic)
+  expect(await statusOf('restore', logDir, '--topic', topic, '--dry-run', ...flags)).toBe(status)
   return status
 }
 
@@ -166,33 +166,33 @@ const ERROR_LABEL = /^Error: |^ {2}(error|fatal) [A-Z]\d+-/m
  * Expects each command to print an error if its status is 3, and none if it is 0.
  * @param row selects a sample of the commands; without it all run
  */
-async function expectLabelsToAgree(root: string, row?: number): Promise<void> {
-  const dir = join(root, `${TOPIC}-0`)
-  const out = temporaryFolder()
-  const brokers = temporaryFolder()
-  copyAsBroker(root, join(brokers, 'broker1'), 1)
+async function expectLabelsToAgree(logDir: string, row?: number): Promise<void> {
+  const dir = join(logDir, `${TOPIC}-0`)
+  const out = temporaryDir()
+  const brokers = temporaryDir()
+  copyAsBroker(logDir, join(brokers, 'broker1'), 1)
   copyAsBroker(intact, join(brokers, 'broker2'), 2)
   const { flags } = await newTarget()
   const lines = [
     ...lookingLines(dir, join(intact, `${TOPIC}-0`)),
-    ...lookingRootLines(root),
-    ['verify', root, '--fail-on=warning'],
-    ['diff', root, intact],
+    ...lookingLogDirLines(logDir),
+    ['verify', logDir, '--fail-on=warning'],
+    ['diff', logDir, intact],
     ['diff', brokers],
     ['dump-index', dir, '--check', '--format=kafka'],
     ['export', dir, '--skip-damaged'],
-    ['report', root, '--html=-'],
+    ['report', logDir, '--html=-'],
     ['copy', dir, join(out, 'copy-0'), '--skip-damaged'],
     ['redact', dir, '--output', join(out, 'redacted')],
     ['adopt', dir, '--into', join(out, 'adopted')],
-    ['recover', copyFixture(root), '--from', root, '--accept-loss'],
-    ['restore', root, '--dry-run', '--skip-damaged', ...flags],
+    ['recover', copyFixture(logDir), '--from', logDir, '--accept-loss'],
+    ['restore', logDir, '--dry-run', '--skip-damaged', ...flags],
   ]
   const taken = row === undefined ? lines : partOfRow(row, lines, 11)
   for (const line of taken.map((words) => words.map(shellQuoted).join(' '))) {
     const { exitStatus, stdout, stderr } = await runLine(line)
     const shown = `${line}\n${stderr}`
-    if (root === intact) expect.soft(exitStatus, shown).toBe(0)
+    if (logDir === intact) expect.soft(exitStatus, shown).toBe(0)
     if (exitStatus === 0 || exitStatus === 3)
       expect.soft(ERROR_LABEL.test(`${stdout}\n${stderr}`), shown).toBe(exitStatus === 3)
   }
@@ -201,12 +201,12 @@ async function expectLabelsToAgree(root: string, row?: number): Promise<void> {
 it('errors and statuses agree on an intact log', () => expectLabelsToAgree(intact))
 
 describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) => {
-  const root = harmed(which, harm)
-  const before = folderState(root)
+  const logDir = harmed(which, harm)
+  const before = dirState(logDir)
   const row = Object.keys(DAMAGES).indexOf(damage)
 
   it.each(partOfRow(row, Object.entries(READERS), 7))('%s', async (name, reader) => {
-    const outcome = await outcomeOf(reader, namedFor(name, root))
+    const outcome = await outcomeOf(reader, namedFor(name, logDir))
     const isEnd = damage.includes('tail') && SUMMARIES.split(' ').includes(name)
     if (!isEnd && (outcome instanceof Refusal || reporters.split(' ').includes(name))) {
       expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
@@ -216,15 +216,15 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
       const tornBytes = name.startsWith('info') && damage === 'a torn tail' ? TORN_BYTES : 0
       expect(outcome).toBe((answers.get(name) ?? 0) + tornBytes)
     }
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
-  it('errors and statuses agree', () => expectLabelsToAgree(root, row))
+  it('errors and statuses agree', () => expectLabelsToAgree(logDir, row))
 
-  it('restore agrees with verify', () => expectRestoreToAgree(root))
+  it('restore agrees with verify', () => expectRestoreToAgree(logDir))
 
-  const cluster = temporaryFolder()
-  copyAsBroker(root, join(cluster, 'broker1'), 1)
+  const cluster = temporaryDir()
+  copyAsBroker(logDir, join(cluster, 'broker1'), 1)
   copyAsBroker(intact, join(cluster, 'broker2'), 2)
 
   it.each(partOfRow(row, readersNamed(CHOOSERS), 8))(
@@ -260,9 +260,9 @@ const cutAfterFirstBatch = (base: bigint) => (dir: string) => {
 }
 
 async function changed(change: (dir: string) => unknown): Promise<string> {
-  const root = copyFixture(intact)
-  await change(join(root, `${TOPIC}-0`))
-  return root
+  const logDir = copyFixture(intact)
+  await change(join(logDir, `${TOPIC}-0`))
+  return logDir
 }
 
 it('a last indexed batch that is cut short ends the log before it', async () => {
@@ -296,25 +296,27 @@ const LOSSES: Readonly<Record<string, readonly [(dir: string) => void, string, s
 }
 
 describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, reporters]) => {
-  const root = await changed(change)
-  const before = folderState(root)
+  const logDir = await changed(change)
+  const before = dirState(logDir)
   const row = Object.keys(LOSSES).indexOf(loss)
 
   it.each(partOfRow(row, readersNamed(reporters), 5))('%s', async (name, reader) => {
     const named =
-      loss === 'a lost directory' && name === 'copy' ? { paths: [root] } : namedFor(name, root)
+      loss === 'a lost directory' && name === 'copy' ? { paths: [logDir] } : namedFor(name, logDir)
     const outcome = await outcomeOf(reader, named)
     expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
     const isNamed = !COUNTERS.split(' ').includes(name)
     expect(String(outcome).replace(/\s+/g, ' ')).toContain(isNamed ? offsets : '')
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
-  it('errors and statuses agree', () => expectLabelsToAgree(root, row))
+  it('errors and statuses agree', () => expectLabelsToAgree(logDir, row))
 
   it('restore, and recover from an intact copy', async () => {
-    expect(await expectRestoreToAgree(root)).toBe(3)
-    expect(await statusOf('recover', root, '--topic', TOPIC, '--from', intact, '--dry-run')).toBe(3)
+    expect(await expectRestoreToAgree(logDir)).toBe(3)
+    expect(await statusOf('recover', logDir, '--topic', TOPIC, '--from', intact, '--dry-run')).toBe(
+      3,
+    )
   })
 })
 
@@ -325,9 +327,9 @@ const after = (command: string) =>
   })
 
 function adopted(fixture: string): string {
-  const root = temporaryFolder()
-  adopt([copyFixture(fixture)], root)
-  return root
+  const logDir = temporaryDir()
+  adopt([copyFixture(fixture)], logDir)
+  return logDir
 }
 
 /** Each gives a log directory and a topic from which offsets were removed on purpose. */
@@ -357,17 +359,17 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
   DeleteRecords: () => Promise.resolve([copyFixture('broker-4.1.0'), 'trimmed']),
 }
 
-async function expectNoLoss(row: number, root: string, topic: string): Promise<string> {
+async function expectNoLoss(row: number, logDir: string, topic: string): Promise<string> {
   for (const [name, reader] of partOfRow(row, readersNamed(EDGE_READERS), 7)) {
     const named =
       name === 'copy'
-        ? { paths: [join(root, `${topic}-0`)] }
-        : { paths: [root], topic, partition: 0 }
+        ? { paths: [join(logDir, `${topic}-0`)] }
+        : { paths: [logDir], topic, partition: 0 }
     const outcome = await outcomeOf(reader, named)
     expect(outcome, `${name}: ${String(outcome)}`).toBeTypeOf('number')
   }
-  expect(await expectRestoreToAgree(root, topic)).toBe(0)
-  return (await runLine(`read ${shellQuoted(root)} --topic ${topic} --count`)).stderr
+  expect(await expectRestoreToAgree(logDir, topic)).toBe(0)
+  return (await runLine(`read ${shellQuoted(logDir)} --topic ${topic} --count`)).stderr
 }
 
 it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (name, make) => {
@@ -376,12 +378,12 @@ it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (name, ma
 })
 
 it('tiering is no loss to any reader, but some refuse the local part', async () => {
-  const root = join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
+  const logDir = join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
   for (const [name, reader] of readersNamed(EDGE_READERS)) {
     const named =
       name === 'copy'
-        ? { paths: [join(root, 'orders-0')] }
-        : { paths: [root], topic: 'orders', partition: 0 }
+        ? { paths: [join(logDir, 'orders-0')] }
+        : { paths: [logDir], topic: 'orders', partition: 0 }
     const outcome = await outcomeOf(reader, named)
     if (/^(adopt|copy|export|read|stream|.*Records\(\))$/.test(name))
       expect(outcome, name).toMatchObject({ exitStatus: 2 })
@@ -402,11 +404,11 @@ const DOUBTS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
 }
 
 it.each(Object.entries(DOUBTS))('%s gets a note and fails no command', async (name, change) => {
-  const root = await changed(change)
+  const logDir = await changed(change)
   const row = Object.keys(DOUBTS).indexOf(name)
-  expect(await expectNoLoss(row, root, TOPIC)).toContain('possibly lost')
-  expect(await statusOf('recover', root, '--from', copyFixture(root), '--dry-run')).toBe(0)
-  const { stdout } = await runLine(`verify ${shellQuoted(root)}`)
+  expect(await expectNoLoss(row, logDir, TOPIC)).toContain('possibly lost')
+  expect(await statusOf('recover', logDir, '--from', copyFixture(logDir), '--dry-run')).toBe(0)
+  const { stdout } = await runLine(`verify ${shellQuoted(logDir)}`)
   expect(stdout.replace(/\s+/g, ' ')).toContain('possibly lost')
 })
 

@@ -11,7 +11,7 @@ import { readMetadataImage } from '../../src/internal-topics/metadata/read-metad
 import { runInBackground } from '../../src/server/scheduling/background.ts'
 import { LogManager } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
 import { newStateDirectory, newTarget, offsetsIn } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -56,12 +56,12 @@ function expires({ writer, destination, isOld }: Write, isCluster: boolean): boo
 
 /** The same records as a file and as a partition. */
 async function inputOf({ topic, isOld, isKeyed }: Write) {
-  const folder = temporaryFolder()
+  const directory = temporaryDir()
   const timestamp = Date.now() - (isOld ? 30 : 1) * DAY_MS
   const rows = ['a', 'b', 'a'].map((key, i) => ({
     ...{ key: isKeyed ? key : null, value: String(i + 1), timestamp },
   }))
-  const [file, dir] = [join(folder, 'rows.ndjson'), join(folder, `${topic}-0`)]
+  const [file, dir] = [join(directory, 'rows.ndjson'), join(directory, `${topic}-0`)]
   writeFileSync(file, rows.map((row) => `${JSON.stringify(row)}\n`).join(''))
   await succeeds(Append, dir, file, '--input', 'ndjson')
   return { file, dir }
@@ -97,7 +97,7 @@ test.each([
 ])('what a command writes to %s stays, or it refuses and changes nothing', async (_, last) => {
   newStateDirectory()
   const [dir, writes, isCluster] = [
-    temporaryFolder(),
+    temporaryDir(),
     [...APPENDS, ...writesOf(last)],
     last === 'restore',
   ]
@@ -141,7 +141,7 @@ test.each(['adopt', 'reset'])('the offsets of an old directory stay after %s', a
       [groupId, topic, partition, offset].join(),
     )
   const before = await positionsIn(source)
-  const dir = join(temporaryFolder(), 'data')
+  const dir = join(temporaryDir(), 'data')
   const reset = ['--reset-offsets', '--all-groups', '--all-topics', '--to-current', '--execute']
   if (how === 'adopt') await succeeds(Adopt, source, '--into', dir)
   else await succeeds(Groups, source, ...reset)
@@ -153,7 +153,7 @@ test.each(['adopt', 'reset'])('the offsets of an old directory stay after %s', a
 })
 
 test('adopt reports the retention that it turns off, and spares the other partitions', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const config = { 'retention.ms': '60000' }
   const { broker } = await newTarget({ dir, topics: { keyed: { partitions: 4, config } } })
   await broker.seed('keyed', [{ ...EARLIER, partition: 3 }])

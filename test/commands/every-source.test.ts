@@ -6,7 +6,7 @@ import * as operations from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfFile } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { isTaken, part } from '../support/part.ts'
 import {
@@ -14,7 +14,7 @@ import {
   outcomeOf,
   type Reader,
   READERS,
-  rootWith,
+  logDirWith,
   runLine,
   sum,
 } from '../support/readers.ts'
@@ -36,8 +36,8 @@ interface Kind {
   readonly refusals: Readonly<Record<string, string>>
 }
 
-const top = temporaryFolder()
-const data = rootWith(
+const top = temporaryDir()
+const data = logDirWith(
   join(top, 'data'),
   'keyed-0 keyed-1 keyed-2 keyed-3 payments-0 disorder-0 trimmed-0 __consumer_offsets-0 __transaction_state-0'.split(
     ' ',
@@ -59,12 +59,12 @@ rmSync(join(cluster, 'broker3/data/keyed-1'), { recursive: true })
 execFileSync('tar', ['-czf', 'cluster.tar.gz', 'cluster'], { cwd: top })
 
 const { first, second } = jbodNode()
-const oneDisk = temporaryFolder()
+const oneDisk = temporaryDir()
 for (const disk of [second, first]) cpSync(disk, oneDisk, { recursive: true })
 
 // In this set the objects are plain segments, so a directory with all of them can be made without kafkats.
 const tiered = new TieredSet('local-tiered-storage')
-const untiered = temporaryFolder()
+const untiered = temporaryDir()
 cpSync(tiered.path('broker-1'), untiered, { recursive: true })
 for (const key of readdirSync(tiered.bucket, { recursive: true, encoding: 'utf8' })) {
   const [, partition, base, suffix] =
@@ -75,10 +75,10 @@ for (const key of readdirSync(tiered.bucket, { recursive: true, encoding: 'utf8'
     })
 }
 
-function partitionsIn(root: string, pattern = /-\d+$/): string[] {
-  return readdirSync(root)
+function partitionsIn(logDir: string, pattern = /-\d+$/): string[] {
+  return readdirSync(logDir)
     .filter((name) => pattern.test(name))
-    .map((name) => join(root, name))
+    .map((name) => join(logDir, name))
 }
 
 const NODE_READERS = 'groups metadata topics groups() topics()'
@@ -88,7 +88,7 @@ const ON_DISK = { 'recover()': 'a path on the disk is needed' }
 const PARTITION = { [NODE_READERS]: 'is not a log directory', serve: 'a log directory is needed' }
 const whole = { dirs: partitionsIn(data), refusals: { ...ONE_PARTITION, ...ON_DISK } }
 const payments = [join(data, 'payments-0')]
-const ofCluster = { dirs: whole.dirs, replicas: brokers.flatMap((root) => partitionsIn(root)) }
+const ofCluster = { dirs: whole.dirs, replicas: brokers.flatMap((logDir) => partitionsIn(logDir)) }
 const ONE_NODE = { ...ONE_PARTITION, serve: 'are not log directories of one node' }
 const BEHIND = { diff: '"state": "behind"' }
 const REPLICA_READERS =
@@ -131,7 +131,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'a topic of three brokers': {
     named: { paths: brokers, topic: 'keyed' },
     dirs: partitionsIn(data, /^keyed/),
-    replicas: brokers.flatMap((root) => partitionsIn(root, /^keyed/)),
+    replicas: brokers.flatMap((logDir) => partitionsIn(logDir, /^keyed/)),
     refusals: { ...ONE_PARTITION, ...ALL_TOPICS },
   },
   'three brokers in a tar.gz': {
@@ -232,7 +232,7 @@ it('read_committed of a segment finds the markers in later ones, or says where i
   const count = (dir: string): Promise<CommandRun> =>
     runLine(`read '${join(dir, name)}' --isolation read_committed --count`)
   expect(await count(join(data, 'payments-0'))).toMatchObject({ stdout: '88\n', stderr: '' })
-  const alone = temporaryFolder()
+  const alone = temporaryDir()
   cpSync(join(data, 'payments-0', name), join(alone, name))
   expect((await count(alone)).output).toMatch(/reading stops at offset \d+.*\n80\n/)
 })

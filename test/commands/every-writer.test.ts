@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../src/base/errors.ts'
 import { type OpenLogOptions, openLog } from '../../src/index.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
 import { diskFileSystem, Log, logFileName } from '../../src/storage/index.ts'
 import { type Unsynced, unsyncedBy } from '../support/durability/watch.ts'
@@ -26,7 +26,7 @@ import {
 } from '../support/durability/writers.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { numberedBatch } from '../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { nth } from '../support/folders/written-replicas.ts'
 import { adminOf } from '../support/follower.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -89,7 +89,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       broker.services.topics.create('orders', 2, new Map())
       produce(broker, 'orders', 2)
       await commit(broker, 'billing', 4n)
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       await expectDurable(dir, () =>
         run(dir, `mirror @/new/backup --once --keep=0 --bootstrap-server=${addressOf(broker)}`),
       )
@@ -119,7 +119,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
     },
     async 'until it is stopped'() {
       const broker = await source({ dir: join(await prepared([DATA]), 'data') })
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       await expectDurable(dir, async () => {
         const stop = new AbortController()
         const running = mirror({ bootstrap: addressOf(broker) }, dir, {
@@ -158,7 +158,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
   },
   serve: {
     async 'on a new directory'() {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       await expectDurable(dir, () => serve(dir, '@/new/data --topic=t:12'))
     },
     async 'with users, whose salts need a secret'() {
@@ -166,7 +166,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       await expectDurable(dir, () => serve(dir, '@/data --sasl-users=@/users'))
     },
     async 'as three brokers'() {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       await expectDurable(dir, () => serve(dir, '@/new --brokers=3 --topic=t:2'))
     },
     async 'with a directory of no topic'() {
@@ -237,7 +237,7 @@ describe('openLog', () => {
   })
 
   it('the opening, after a writer that was killed', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await expectDurable(
       dir,
       async (report) => {
@@ -252,7 +252,7 @@ describe('openLog', () => {
   })
 
   it('with sync: false, only the close', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await expectDurable(dir, async () => {
       const log = await openLog(join(dir, 't-0'), { config, sync: false })
       for (const record of RECORDS) await log.append(record)
@@ -262,7 +262,7 @@ describe('openLog', () => {
 })
 
 it('a Log: each flush and the close', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await expectDurable(dir, (report) => {
     const log = Log.open(join(dir, 'new/t-0'), { config: { 'segment.bytes': '200' } })
     for (let at = 0; at < 6; at++) {
@@ -276,7 +276,7 @@ it('a Log: each flush and the close', async () => {
 
 describe('the broker', () => {
   it('each response with flush.messages=1', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await expectDurable(
       dir,
       async (report) => {
@@ -315,7 +315,7 @@ describe('the broker', () => {
   })
 
   it('the close of so many logs that it syncs the whole disk', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await expectDurable(dir, async () => {
       const broker = await source({ dir, topics: { t: { partitions: 24 } } })
       for (let partition = 0; partition < 24; partition++) produce(broker, 't', 1, partition)
@@ -324,7 +324,7 @@ describe('the broker', () => {
   })
 
   it('a snapshot of the metadata, which another thread writes', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await expectDurable(dir, async () => {
       const broker = await source({
         dir,
@@ -332,7 +332,8 @@ describe('the broker', () => {
         topics: { t: { partitions: 1 } },
       })
       await vi.waitUntil(
-        () => readdirSync(join(dir, METADATA_FOLDER)).some((name) => name.endsWith('.checkpoint')),
+        () =>
+          readdirSync(join(dir, METADATA_DIR_NAME)).some((name) => name.endsWith('.checkpoint')),
         { timeout: 60_000, interval: 5 },
       )
       await broker.close()

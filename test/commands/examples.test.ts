@@ -9,7 +9,7 @@ import { JOBS } from '../../src/cli/help-groups.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { shellWords } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
-import { exampleFolder, PageFolder, ROOT } from '../support/shown-commands.ts'
+import { exampleDir, PageDir, ROOT } from '../support/shown-commands.ts'
 
 const COMMANDS = join(ROOT, 'src/commands')
 
@@ -71,7 +71,7 @@ test.each(files)('the examples of %s run', async (file) => {
     }
     // Only a process of its own knows the other commands.
     const command = (await runnable(line)) + (/^(help|completion)/.test(file) ? ' | cat' : '')
-    const page = exampleFolder(command)
+    const page = exampleDir(command)
     const output = await page.run(command)
     expect([command, page.exitStatus, output]).toEqual([command, 0, output])
     expect(output, command).not.toBe('')
@@ -79,7 +79,7 @@ test.each(files)('the examples of %s run', async (file) => {
 })
 
 test('the jobs on the first page of the help run in an empty directory', async () => {
-  const page = new PageFolder()
+  const page = new PageDir()
   for (const [, line] of JOBS) {
     const output = await page.run(await runnable(`kafkats ${line}`))
     expect([line, page.exitStatus, output]).toEqual([line, 0, output])

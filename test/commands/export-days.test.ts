@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { exportRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -38,7 +38,7 @@ function columnsOf(file: string, part = 'value', next = 'headers'): string {
 }
 
 async function exported(...words: string[]): Promise<string> {
-  const file = join(temporaryFolder(), 'day.parquet')
+  const file = join(temporaryDir(), 'day.parquet')
   const run = await runCommand(Export, [...words, '-o', file])
   expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
   return file
@@ -65,19 +65,19 @@ describe.each(SCHEMA_FORMATS)('the days of a topic of %s', (format) => {
   })
 
   test('have them in the library, and if the log is empty', async () => {
-    const { root } = await weekOfOrders(format, '_schemas')
-    const empty = join(temporaryFolder(), 'orders-0')
+    const { root: logDir } = await weekOfOrders(format, '_schemas')
+    const empty = join(temporaryDir(), 'orders-0')
     mkdirSync(empty)
     writeFileSync(join(empty, `${'0'.repeat(20)}.log`), '')
-    const output = join(temporaryFolder(), 'day.parquet')
-    await exportRecords(empty, { output, valueDecoder: format, valueSchema: root })
+    const output = join(temporaryDir(), 'day.parquet')
+    await exportRecords(empty, { output, valueDecoder: format, valueSchema: logDir })
     expect(columnsOf(output)).toBe(ORDER)
   })
 })
 
 describe('the days of JSON without a schema', () => {
   async function logOf(...lines: string[]): Promise<string[]> {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     await runCommand(Append, [dir], { stdin: lines.join('\n') })
     return [dir, '--value-as=decoded']
   }
@@ -93,7 +93,7 @@ describe('the days of JSON without a schema', () => {
   })
 
   test('have the null type for the values of an empty log', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     mkdirSync(dir)
     writeFileSync(join(dir, `${'0'.repeat(20)}.log`), '')
     expect(columnsOf(await exported(dir, '--value-as=decoded'))).toBe('value:NULL')
@@ -122,9 +122,9 @@ describe('the days of JSON without a schema', () => {
 })
 
 test('a day has keys of bytes if a key at an end of the log is not UTF-8', async () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await appendHex(dir, '000000000000007f:31', '0000000000000080:32')
-  const file = join(temporaryFolder(), 'day.parquet')
+  const file = join(temporaryDir(), 'day.parquet')
   for (const values of ['decoded', 'utf8']) {
     await runCommand(Export, [
       dir,
@@ -185,14 +185,20 @@ describe('a JSON Schema', () => {
     expect(await valuesOf(file)).toEqual([{ a: '{"x":1}' }])
   })
 
-  test.each([1, SAMPLE_RECORDS + 1])('loses nothing that it lacks after %i values', async (n) => {
-    const lines = [...Array<string>(n).fill('{"a":1}'), '{"a":9007199254740993,"b":true}']
-    const values = await valuesOf(await exported(...(await logOf(number, ...lines))))
-    expect(values.at(-1)).toEqual({ a: n === 1 ? 9007199254740993n : '9007199254740993', b: true })
-  })
+  test.each([1, TYPE_SAMPLE_RECORDS + 1])(
+    'loses nothing that it lacks after %i values',
+    async (n) => {
+      const lines = [...Array<string>(n).fill('{"a":1}'), '{"a":9007199254740993,"b":true}']
+      const values = await valuesOf(await exported(...(await logOf(number, ...lines))))
+      expect(values.at(-1)).toEqual({
+        a: n === 1 ? 9007199254740993n : '9007199254740993',
+        b: true,
+      })
+    },
+  )
 
   test('that cannot be read leaves the columns to the records', async () => {
-    const file = join(temporaryFolder(), 'day.parquet')
+    const file = join(temporaryDir(), 'day.parquet')
     const words = await logOf({ $ref: 'other.json' }, '{"a":1}')
     const { stderr, exitStatus } = await runCommand(Export, [...words, '-o', file])
     expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('records decide the columns')])
@@ -203,13 +209,13 @@ describe('a JSON Schema', () => {
 describe('versions of Avro that disagree on a type', () => {
   /** Each value is the number of a version and the hex of its field. */
   async function logOf(types: string[], ...values: string[]): Promise<string[]> {
-    const root = temporaryFolder()
-    await appendHex(join(root, 'orders-0'), ...values.map((hex) => `61:000000000${hex}`))
+    const logDir = temporaryDir()
+    await appendHex(join(logDir, 'orders-0'), ...values.map((hex) => `61:000000000${hex}`))
     await writeSubject(
-      root,
+      logDir,
       types.map((a) => ({ schema: JSON.stringify(avroRecord({ a })) })),
     )
-    return [join(root, 'orders-0'), '--value-decoder=avro']
+    return [join(logDir, 'orders-0'), '--value-decoder=avro']
   }
   const HALF = '2000000000000e03f'
 
@@ -243,7 +249,7 @@ describe('an empty day', () => {
   })
 
   test('has the types of Connect and of keys', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const schema = { type: 'struct', fields: [{ field: 'n', type: 'int32' }] }
     const value = Buffer.from(JSON.stringify({ schema, payload: { n: 1 } })).toString('hex')
     await appendHex(dir, `0000000000000005:${value}`)
@@ -276,7 +282,7 @@ describe('an empty day', () => {
       else response.writeHead(status).end()
     })
     const registry = `--schema-registry=http://127.0.0.1:${await listenForTest(server)}`
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     await appendHex(dir, '61:000000000702')
     const file = await exported(dir, '--value-decoder=avro', registry, NOTHING)
     expect(columnsOf(file)).toBe('value a:INT32')

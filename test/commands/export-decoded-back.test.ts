@@ -5,7 +5,7 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 
@@ -15,12 +15,12 @@ async function stored(dir: string): Promise<unknown[]> {
 }
 
 async function exported(dir: string, format: string, ...flags: string[]): Promise<string> {
-  const file = join(temporaryFolder(), `rows.${format}`)
+  const file = join(temporaryDir(), `rows.${format}`)
   expect(await runCommand(Export, [dir, '-o', file, ...flags])).toMatchObject({ exitStatus: 0 })
   return file
 }
 
-const newPartition = (): string => join(temporaryFolder(), 'orders-0')
+const newPartition = (): string => join(temporaryDir(), 'orders-0')
 
 describe('a decoded null', () => {
   const DECODERS = ['--key-decoder=json', '--value-decoder=json']

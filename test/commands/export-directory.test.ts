@@ -7,9 +7,9 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { exportRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { needLinux } from '../support/linux.ts'
 import { withPieces } from '../support/pieces.ts'
@@ -24,7 +24,7 @@ const FINE = { exitStatus: 0, stderr: '' }
 
 /** A directory to export to, which does not exist yet. */
 function nightly(...source: string[]) {
-  const dir = join(temporaryFolder(), 'out')
+  const dir = join(temporaryDir(), 'out')
   const names = () => fs.readdirSync(dir).sort()
   const bytesOf = (name: string) => new Uint8Array(fs.readFileSync(join(dir, name))).buffer
   const footer = () => parquetMetadata(bytesOf(names().at(-1) ?? ''))
@@ -65,7 +65,7 @@ const append = (dir: string, values: string, ms = 1) =>
   runCommand(Append, [dir, '--now', `${ms}`], { stdin: values.replaceAll(' ', '\n') })
 
 async function begun(values = 'v1 v2', ...flags: string[]) {
-  const log = join(temporaryFolder(), 't-0')
+  const log = join(temporaryDir(), 't-0')
   const night = nightly(log)
   await append(log, values)
   expect(await night.resume(...flags)).toMatchObject(FINE)
@@ -105,11 +105,11 @@ describe('each night', () => {
   })
 
   it('remembers a partition that was not read', async () => {
-    const root = temporaryFolder()
-    const { resume, values, deleteOld } = nightly(root)
-    for (const name of ['a-0', 'b-0']) await append(join(root, name), 'v1')
+    const logDir = temporaryDir()
+    const { resume, values, deleteOld } = nightly(logDir)
+    for (const name of ['a-0', 'b-0']) await append(join(logDir, name), 'v1')
     await resume()
-    for (const name of ['a-0', 'b-0']) await append(join(root, name), name)
+    for (const name of ['a-0', 'b-0']) await append(join(logDir, name), name)
     expect((await resume('--topic=a')).stderr).toContain('b-0, which is not among those')
     deleteOld()
     await resume()
@@ -117,7 +117,7 @@ describe('each night', () => {
   })
 
   it('continues what workers have written', async () => {
-    const log = join(temporaryFolder(), 't-0')
+    const log = join(temporaryDir(), 't-0')
     const { resume, values } = nightly(log)
     const words = Array.from({ length: 3000 }, (_, n) => `v${n}`)
     for (const part of [words.slice(0, 1500), words.slice(1500)]) {
@@ -134,7 +134,7 @@ describe('each night', () => {
     const options = { output: dir, format: 'parquet', resume: true, valueDecoder: 'json' } as const
     expect(await exportRecords(log, options)).toMatchObject({ file: join(dir, SECOND), records: 1 })
     expect(await exportRecords(log, options)).toMatchObject({ file: dir, records: 0, bytes: 0 })
-    const copy = join(temporaryFolder(), 't-0')
+    const copy = join(temporaryDir(), 't-0')
     await succeeds(Import, copy, dir)
     expect(await succeeds(Read, copy, '--template=%s ')).toBe('{"a":1} {"a":2,"b":null} ')
   })
@@ -152,7 +152,7 @@ describe('each night', () => {
 
 describe('the types of a new file', () => {
   const DECODED = '--value-as=decoded'
-  const MANY = '{"a":null} '.repeat(SAMPLE_RECORDS)
+  const MANY = '{"a":null} '.repeat(TYPE_SAMPLE_RECORDS)
 
   it.each([
     ['{"a":0.5,"b":"x"}', '{"a":1}', 'a:DOUBLE b:BYTE_ARRAY'],
@@ -173,7 +173,7 @@ describe('the types of a new file', () => {
   })
 
   it('keep the columns that binary keys and undecodable values have needed', async () => {
-    const log = join(temporaryFolder(), 't-0')
+    const log = join(temporaryDir(), 't-0')
     const { resume, footer } = nightly(log)
     await succeeds(Append, log, '--encoding=hex', '--key=ff', '--value=ff')
     await resume(DECODED)
@@ -223,9 +223,9 @@ describe('the checks', () => {
   })
 
   it('take a log whose last exported record was late and is gone', async () => {
-    const root = temporaryFolder()
-    const log = join(root, 't-0')
-    const { resume, values } = nightly(root)
+    const logDir = temporaryDir()
+    const log = join(logDir, 't-0')
+    const { resume, values } = nightly(logDir)
     await append(log, 'v1', 9)
     await resume()
     await append(log, 'gone', 1)
@@ -354,7 +354,7 @@ describe('the directory', () => {
   })
 
   it('needs a start if it has only exports that do not say how far they go', async () => {
-    const log = join(temporaryFolder(), 't-0')
+    const log = join(temporaryDir(), 't-0')
     const { dir, resume, values } = nightly(log)
     await append(log, 'v1 v2')
     await succeeds(Export, log, '-n1', '-o', join(dir, 'monday.parquet'))
@@ -373,7 +373,7 @@ describe('the directory', () => {
 })
 
 it('names --resume for a directory that gets Parquet without it', async () => {
-  const log = join(temporaryFolder(), 'orders-0')
+  const log = join(temporaryDir(), 'orders-0')
   await runCommand(Append, [log], { stdin: 'one' })
   const { dir, resume } = nightly(log)
   const run = await runCommand(Export, [log, '-o', `${dir}/`, '--format=parquet'])

@@ -9,12 +9,12 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { exportRecords } from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { seededTopic } from '../support/folders/seeded-topic.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runs } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, logical, SchemaLog } from '../support/schema-log.ts'
@@ -23,11 +23,11 @@ type Row = Record<string, string | null>
 
 const TIME = 1767225600123
 const DECODED = ['--value-as', 'decoded']
-const SAMPLE = Array<string>(SAMPLE_RECORDS + 10).fill('{"a":1}')
+const SAMPLE = Array<string>(TYPE_SAMPLE_RECORDS + 10).fill('{"a":1}')
 
 /** A text is a value, and anything else is a record as `append` takes it. */
 async function partitionOf(...records: (string | null | object)[]): Promise<string> {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const lines = records.map((each) =>
     JSON.stringify({ timestamp: TIME, ...(each instanceof Object ? each : { value: each }) }),
   )
@@ -46,7 +46,7 @@ function rowsOf(text: string, delimiter = ','): Row[] {
 
 /** Exports to a file, and checks that stdout gets the same. */
 async function exported(...argv: string[]) {
-  const file = join(temporaryFolder(), 'out.csv')
+  const file = join(temporaryDir(), 'out.csv')
   const { stderr, exitStatus } = await runCommand(Export, [...argv, ...DECODED, '-o', file])
   expect(exitStatus, stderr).toBe(0)
   const text = readFileSync(file, 'utf8')
@@ -90,7 +90,7 @@ test('the columns are those of Parquet, and each cell has its field', async () =
     children.length === 0 || element.converted_type === 'LIST' ? [path] : children.flatMap(pathsOf)
   const property = fc.property(fc.array(json, { minLength: 1, maxLength: 3 }), async (all) => {
     const dir = await partitionOf(...all.map((each) => JSON.stringify(each)))
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     await runCommand(Export, [dir, ...DECODED, '-o', file])
     const schema = parquetSchema(parquetMetadata(new Uint8Array(readFileSync(file)).buffer))
     const paths = pathsOf(schema)
@@ -184,7 +184,7 @@ test.each([
 test('a compressed TSV file begins again for a late field', async () => {
   const large = 'x\t"'.repeat(100_000)
   const dir = await partitionOf(...SAMPLE, JSON.stringify({ b: large }))
-  const file = join(temporaryFolder(), 'out.tsv.gz')
+  const file = join(temporaryDir(), 'out.tsv.gz')
   expect(await runCommand(Export, [dir, ...DECODED, '-o', file])).toMatchObject({ stderr: '' })
   const rows = rowsOf(gunzipSync(readFileSync(file)).toString(), '\t')
   expect(rows).toHaveLength(SAMPLE.length + 1)
@@ -219,7 +219,7 @@ test('keys get columns if they are decoded', async () => {
 })
 
 test('a decoder module gives dates, bytes and maps', async () => {
-  const module = join(temporaryFolder(), 'decoder.mjs')
+  const module = join(temporaryDir(), 'decoder.mjs')
   const value =
     "{ at: new Date(5), a: Buffer.of(255), b: Buffer.from('=1'), m: new Map([[1, 2n]]) }"
   writeFileSync(module, `export default () => (${value})`)
@@ -235,7 +235,7 @@ test('a decoder module gives dates, bytes and maps', async () => {
 
 describe('times', () => {
   test('a record without a time has none, and one beyond the calendar keeps its number', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const builder = new BatchBuilder({ baseOffset: 0n, partitionLeaderEpoch: 0 })
     for (const time of [-1n, 253402300800000n, 1767225600123456789n])
       builder.append(time, { key: null, value: Buffer.from('1') })
@@ -283,7 +283,7 @@ describe('times', () => {
   })
 
   test('a later version of a schema may add a field and change a unit', async () => {
-    const schemas = join(temporaryFolder(), 'schemas')
+    const schemas = join(temporaryDir(), 'schemas')
     const dir = join(dirname(schemas), 'orders-0')
     mkdirSync(schemas)
     const append = async (id: number, unit: string, more: object, lines: string) => {
@@ -363,10 +363,10 @@ describe('such a file is for reading', () => {
     ['decoded keys alone', 'v', ['--key-as=decoded'], { key: '5', value: 'v' }],
   ])('an import makes a value of each row that has %s', async (_, value, flags, cells) => {
     const dir = await partitionOf({ key: '5', value }, { key: '6', value: null })
-    const file = join(temporaryFolder(), 'out.txt')
+    const file = join(temporaryDir(), 'out.txt')
     const run = await runCommand(Export, [dirname(dir), ...flags, '--format=csv', '-o', file])
     expect(run.stderr).toBe('')
-    const copy = join(temporaryFolder(), 'copy-3')
+    const copy = join(temporaryDir(), 'copy-3')
     expect(await runCommand(Import, [copy, file, '--format=csv'])).toMatchObject({ exitStatus: 0 })
     const { stdout } = await runCommand(Read, [copy, '--template', '[%k,%s]\\n'])
     expect(stdout.split('\n', 2).map((line): unknown => JSON.parse(line))).toMatchObject([
@@ -390,12 +390,12 @@ describe('such a file is for reading', () => {
   })
 
   test('damage leaves no file, unless it is skipped', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     for (const stdin of ['{"a":1}', '{"damage":1}', '{"b":1}'])
       await runCommand(Append, [dir], { stdin })
     const log = join(dir, '00000000000000000000.log')
     writeFileSync(log, readFileSync(log, 'latin1').replace('damage', 'DAMAGE'), 'latin1')
-    const file = join(temporaryFolder(), 'out.csv')
+    const file = join(temporaryDir(), 'out.csv')
     const argv = [dir, ...DECODED, '-o', file]
     expect((await runCommand(Export, argv)).exitStatus).toBe(3)
     expect(readdirSync(dirname(file))).toEqual([])
@@ -412,7 +412,7 @@ test.each([
   ['tsv', [], '\t"valueEncoding"'],
   ['csv', ['--value-as=decoded'], ',"keyEncoding"'],
 ])('the header of %s with %j shows DuckDB the quote', async (format, flags, end) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await runCommand(Append, [dir, '--value={"sku":"A"}'])
   const { stdout } = await runCommand(Export, [dir, '--format', format, ...flags])
   expect(stdout.split('\n')[0]?.slice(-end.length)).toBe(end)

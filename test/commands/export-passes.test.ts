@@ -6,21 +6,21 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { BIN } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
 
-const FIRST = '{"a":1}\n'.repeat(SAMPLE_RECORDS + 10)
+const FIRST = '{"a":1}\n'.repeat(TYPE_SAMPLE_RECORDS + 10)
 
 async function partitionOf(...appends: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   for (const stdin of appends) await runCommand(Append, [dir], { stdin })
   return dir
 }
 
 async function exported(...argv: string[]) {
-  const path = join(temporaryFolder(), 'out.parquet')
+  const path = join(temporaryDir(), 'out.parquet')
   const run = await runCommand(Export, [...argv, '--value-as', 'decoded', '-o', path])
   const rows = () => parquetReadObjects({ file: new Uint8Array(readFileSync(path)).buffer })
   return { ...run, rows, files: readdirSync(dirname(path)) }
@@ -54,19 +54,19 @@ test.each([
 
 test.each([
   ['--where', 'a = 1'],
-  ['--max-records', String(SAMPLE_RECORDS + 10)],
-  ['--max-messages', String(SAMPLE_RECORDS + 10)],
+  ['--max-records', String(TYPE_SAMPLE_RECORDS + 10)],
+  ['--max-messages', String(TYPE_SAMPLE_RECORDS + 10)],
 ])('a value behind the last record that %s selects has no note of the decoder', async (...flag) => {
   const run = await exported(await partitionOf(`${FIRST}no\n`), ...flag)
   expect(run.stderr).not.toContain('cannot be decoded')
-  expect(await run.rows()).toHaveLength(SAMPLE_RECORDS + 10)
+  expect(await run.rows()).toHaveLength(TYPE_SAMPLE_RECORDS + 10)
 })
 
 test.each([
   ['never change', '{"a":1}', 1],
   ['change often', '{"b":1}\n{"c":1}\n{"d":1}', 2],
 ])('a late record is decoded at most twice if the types %s', async (_, late, times) => {
-  const decoder = join(temporaryFolder(), 'counting.mjs')
+  const decoder = join(temporaryDir(), 'counting.mjs')
   writeFileSync(
     decoder,
     'let a = 0\nexport default (bytes) => bytes.length === 4 ? { a: ++a } : JSON.parse(bytes)',
@@ -139,7 +139,7 @@ test('damage without an offset hides nothing at the end offset', async () => {
 })
 
 test('TypeScript searches and exports where there is no WebAssembly', async () => {
-  const path = join(temporaryFolder(), 'out.parquet')
+  const path = join(temporaryDir(), 'out.parquet')
   execFileSync(process.execPath, [
     ...['--import', 'data:text/javascript,WebAssembly.Instance = undefined'],
     BIN,

@@ -6,7 +6,7 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import { Log } from '../../src/index.ts'
 import { exportRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { part } from '../support/part.ts'
 import { newTarget } from '../support/restore.ts'
@@ -15,7 +15,7 @@ import { succeeds } from '../support/succeeds.ts'
 
 /** A file to export to. Its values are the words that begin with `v` and a digit. */
 function nightly(format: string, ...source: string[]) {
-  const file = join(temporaryFolder(), `out.${format}`)
+  const file = join(temporaryDir(), `out.${format}`)
   return {
     file,
     resume: (...more: string[]) => runCommand(Export, [...source, '-o', file, '--resume', ...more]),
@@ -111,14 +111,14 @@ describe.each(['ndjson', ...part(['csv', 'tsv'], 2)])('--resume of %s', (format)
   })
 
   it('continues the partitions of a log directory although one is gone', async () => {
-    const root = temporaryFolder()
-    const { resume, values } = nightly(format, root)
-    await append(join(root, 'a-0'), 'v1')
-    await append(join(root, 'c-0'), 'v2')
+    const logDir = temporaryDir()
+    const { resume, values } = nightly(format, logDir)
+    await append(join(logDir, 'a-0'), 'v1')
+    await append(join(logDir, 'c-0'), 'v2')
     await resume()
-    rmSync(join(root, 'c-0'), { recursive: true })
-    await append(join(root, 'a-0'), 'v3')
-    await append(join(root, 'b-0'), 'v4')
+    rmSync(join(logDir, 'c-0'), { recursive: true })
+    await append(join(logDir, 'a-0'), 'v3')
+    await append(join(logDir, 'b-0'), 'v4')
     expect((await resume()).stderr).toContain('c-0, which is not among those to export')
     expect(values()).toBe('v1 v2 v3 v4')
   })
@@ -130,7 +130,7 @@ describe.each(['ndjson', ...part(['csv', 'tsv'], 2)])('--resume of %s', (format)
     ['has other values', 'v7 v8 v3', 1, 2, 'the topic was replaced'],
     ['only lacks the last offset', 'v1 gone v3', 1, 0, /^$/],
   ])('compares a log that %s', async (_, records, ms, status, text) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const { file, resume, values } = nightly(format, dir)
     await append(dir, 'v1 v2')
     await resume()
@@ -144,7 +144,7 @@ describe.each(['ndjson', ...part(['csv', 'tsv'], 2)])('--resume of %s', (format)
   })
 
   it('does not overwrite a short file of another kind', async () => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const { file, resume } = nightly(format, dir)
     await append(dir, 'v1')
     writeFileSync(file, 'mine')
@@ -172,7 +172,7 @@ describe('--resume compares bytes, however the last row spells them', () => {
     ['=1+1', 'ndjson', json('')],
     ['=1+1', 'ndjson', json(',"keyEncoding":"hex","valueEncoding":"hex"')],
   ])('%j in %s, %#', async (value, format, text) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const stdin = `${Buffer.from(value, 'latin1').toString('hex')}\n61\n`
     await runCommand(Append, [dir, '--now=1', '--encoding=hex'], { stdin })
     const { file, resume } = nightly(format, dir)
@@ -186,13 +186,13 @@ describe('--resume compares bytes, however the last row spells them', () => {
 describe('the offsets after the last row are deleted', () => {
   /** The file has offset 0, and the log begins at `start`. */
   async function logFrom(start: number, isTransactional: boolean) {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await append(dir, ['v0', 'v1', 'v2', 'v3'].slice(0, start + 1).join(' '))
     const log = Log.open(dir)
     log.updateHighWatermark(log.logEndOffset)
     log.deleteRecords(BigInt(start))
     log.close()
-    const output = join(temporaryFolder(), 'out.ndjson')
+    const output = join(temporaryDir(), 'out.ndjson')
     const row = { offset: 0, timestamp: 1, key: null, value: 'v0', isTransactional }
     writeFileSync(output, `${JSON.stringify(row)}\n`)
     return () => exportRecords(dir, { output, resume: true, onNote: () => undefined })

@@ -7,12 +7,12 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 async function partition(stdin: string | Uint8Array): Promise<string> {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await runCommand(Append, [dir, '-K', ':'], { stdin })
   return dir
 }
@@ -24,19 +24,19 @@ test.each([
   ['ndjson', 'zst', zstdDecompressSync],
 ])('.%s.%s goes out and comes back', async (format, suffix, unpack) => {
   const dir = await partition('a:1\nb:2\n')
-  const file = join(temporaryFolder(), `out.${format}.${suffix}`)
+  const file = join(temporaryDir(), `out.${format}.${suffix}`)
   expect(await runCommand(Export, [dir, '--output', file])).toMatchObject({ exitStatus: 0 })
   const plain = await runCommand(Export, [dir, '--format', format])
   expect(unpack(readFileSync(file)).toString()).toBe(plain.stdout)
-  const copy = join(temporaryFolder(), 'copy-0')
+  const copy = join(temporaryDir(), 'copy-0')
   expect(await runCommand(Import, [copy, file])).toMatchObject({ stderr: '', exitStatus: 0 })
   const { stdout } = await runCommand(Read, [copy, '--template', '%k=%s '])
   expect(stdout).toBe('a=1 b=2 ')
 })
 
 test('a .zst file begins again if a late record changes its columns', async () => {
-  const dir = await partition(`${'a:{"x":1}\n'.repeat(3 * SAMPLE_RECORDS)}a:{"y":2}\n`)
-  const file = join(temporaryFolder(), 'out.csv.zst')
+  const dir = await partition(`${'a:{"x":1}\n'.repeat(3 * TYPE_SAMPLE_RECORDS)}a:{"y":2}\n`)
+  const file = join(temporaryDir(), 'out.csv.zst')
   await runCommand(Export, [dir, '--value-as=decoded', '-o', file])
   const plain = await runCommand(Export, [dir, '--value-as=decoded', '--format=csv'])
   expect(zstdDecompressSync(readFileSync(file)).toString()).toBe(plain.stdout)
@@ -44,11 +44,11 @@ test('a .zst file begins again if a late record changes its columns', async () =
 
 test('a .zst file is not resumed, is imported once beside its original, and not if it is cut', async () => {
   const dir = await partition('a:1\n')
-  const file = join(temporaryFolder(), 'out.ndjson')
+  const file = join(temporaryDir(), 'out.ndjson')
   for (const name of [file, `${file}.zst`]) await runCommand(Export, [dir, '-o', name])
   const resumed = await runCommand(Export, [dir, '-o', `${file}.zst`, '--resume'])
   expect(resumed.stderr).toContain('--resume does not work with .zst')
-  const copy = join(temporaryFolder(), 'copy-0')
+  const copy = join(temporaryDir(), 'copy-0')
   expect((await runCommand(Import, [copy, dirname(file)])).stdout).toMatch(/^1 record /)
   truncateSync(`${file}.zst`, readFileSync(`${file}.zst`).length - 1)
   const cut = await runCommand(Import, [copy, `${file}.zst`])
@@ -57,7 +57,7 @@ test('a .zst file is not resumed, is imported once beside its original, and not 
 
 test('--value-as decoded writes nested JSON to NDJSON, which can be resumed', async () => {
   const dir = await partition('a:{"x": 1}\n')
-  const file = join(temporaryFolder(), 'out.ndjson')
+  const file = join(temporaryDir(), 'out.ndjson')
   const resume = () => runCommand(Export, [dir, '--value-as=decoded', '-o', file, '--resume'])
   expect((await resume()).stderr).toContain('--value-column value')
   await runCommand(Append, [dir, '--value={"x":2}'])
@@ -71,7 +71,7 @@ test('--value-as decoded writes nested JSON to NDJSON, which can be resumed', as
 test('a missing directory of the output is created, but not in a log directory', async () => {
   const dir = await partition('a:1\n')
   const exportTo = async (file: string) => (await runCommand(Export, [dir, '-o', file])).exitStatus
-  const top = temporaryFolder()
+  const top = temporaryDir()
   expect(await exportTo(join(top, '2026/01/out.csv'))).toBe(0)
   writeFileSync(join(top, 'meta.properties'), '')
   expect(await exportTo(join(top, '2027/01/out.csv'))).toBe(2)
@@ -80,7 +80,7 @@ test('a missing directory of the output is created, but not in a log directory',
 
 /** @param notes how many lines stderr has */
 async function rows(argv: readonly string[], notes = 0): Promise<Record<string, unknown>[]> {
-  const file = join(temporaryFolder(), 'out.parquet')
+  const file = join(temporaryDir(), 'out.parquet')
   const run = await runCommand(Export, [...argv, '--output', file])
   expect(run.exitStatus).toBe(0)
   expect(run.stderr.split('\n')).toHaveLength(notes + 1)
@@ -97,7 +97,7 @@ test('Parquet has texts with --value-as utf8 and json', async () => {
   const text = ['--value-as', 'utf8', '--value-decoder', 'json']
   expect(await rows([dir, ...text])).toMatchObject([{ value: '{"x":1}' }])
   const binary = await partition(Buffer.from([0x61, 0x3a, 0xff, 0x0a]))
-  const file = join(temporaryFolder(), 'x.parquet')
+  const file = join(temporaryDir(), 'x.parquet')
   const refused = await runCommand(Export, [binary, '--value-as', 'utf8', '--output', file])
   expect(refused.exitStatus).toBe(1)
   expect(refused.stderr).toContain('the value at offset 0 is not UTF-8')
@@ -105,14 +105,14 @@ test('Parquet has texts with --value-as utf8 and json', async () => {
 
 test.each([
   ['decoded', 1],
-  ['decoded', SAMPLE_RECORDS + 1],
+  ['decoded', TYPE_SAMPLE_RECORDS + 1],
   ['json', 1],
   ['utf8', 1],
 ])('--value-as %s takes a binary key after %d others', async (kind, count) => {
   const dir = await partition(Buffer.from(`${'a:{"x":1}\n'.repeat(count)}\xff:{"x":2}\n`, 'latin1'))
   const keys = (await rows([dir, '--value-as', kind], 1)).map((row) => row['key'])
   expect(keys.slice(count - 1)).toEqual([Uint8Array.of(0x61), Uint8Array.of(0xff)])
-  const words = [dir, '--value-as', kind, '--output', join(temporaryFolder(), 'x.parquet')]
+  const words = [dir, '--value-as', kind, '--output', join(temporaryDir(), 'x.parquet')]
   expect((await runCommand(Export, [...words, '--key-as=utf8'])).exitStatus).toBe(1)
 })
 
@@ -197,7 +197,7 @@ describe('typed columns', () => {
     const cart = Object.fromEntries(Array.from({ length: 301 }, (_, i) => [`n${i}`, 1]))
     const json = JSON.stringify({ id: 1, cart })
     const dir = await partition(`a:${json}\nb:{"cart":{"n0":{}}}\n`)
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     const run = await runCommand(Export, [dir, '--output', file, '--value-as', 'decoded'])
     expect(run.exitStatus).toBe(0)
     expect(run.stderr).toMatch(/the column "value\.cart.* stays? JSON/)
@@ -206,14 +206,14 @@ describe('typed columns', () => {
   test('note a list with very many columns', async () => {
     const items = Array.from({ length: 1001 }, (_, i) => ({ [`a${i % 9}`]: { [`b${i}`]: 1 } }))
     const dir = await partition(`a:${JSON.stringify({ items })}\n`)
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     const run = await runCommand(Export, [dir, '--output', file, '--value-as', 'decoded'])
     expect(run.stderr).toContain('the list "value.items" has 1001 columns')
   })
 
   test('leave what cannot be decoded in a column of its own', async () => {
     const dir = await partition('a:{"x":1}\nb:oops\n')
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     const run = await runCommand(Export, [dir, '--output', file, '--value-as', 'decoded'])
     expect(run.stderr.match(/cannot be decoded/g)).toHaveLength(1)
     const found = await rows([dir, '--value-as', 'decoded'], 1)
@@ -232,16 +232,16 @@ test.each([
   ['2026-01-31 12:00', '1769860800000'],
   ['2026-01-31', '1769817600000'],
 ])('import takes the time %s', async (time, ms) => {
-  const csv = join(temporaryFolder(), 'a-0')
+  const csv = join(temporaryDir(), 'a-0')
   await runCommand(Import, [csv, '--format', 'csv'], { stdin: `timestamp,value\n${time},x\n` })
   expect((await runCommand(Read, [csv, '--template', '%T'])).stdout).toBe(ms)
-  const lines = join(temporaryFolder(), 'a-0')
+  const lines = join(temporaryDir(), 'a-0')
   await runCommand(Import, [lines], { stdin: `{"timestamp":"${time}","value":"x"}\n` })
   expect((await runCommand(Read, [lines, '--template', '%T'])).stdout).toBe(ms)
 })
 
 test('a day that does not exist is refused', async () => {
-  const argv = [join(temporaryFolder(), 'a-0'), '--format', 'csv']
+  const argv = [join(temporaryDir(), 'a-0'), '--format', 'csv']
   const run = await runCommand(Import, argv, { stdin: 'timestamp,value\n2026-02-30,x\n' })
   expect(run.exitStatus).not.toBe(0)
   expect(run.stderr).toContain('timestamp')
@@ -251,8 +251,8 @@ const leftOut = (column: string): string =>
   `Note: the column "${column}" is left out; --whole-row keeps all columns, as a JSON value\n`
 
 describe('the partition of a record', () => {
-  async function root(): Promise<string> {
-    const dir = temporaryFolder()
+  async function logDir(): Promise<string> {
+    const dir = temporaryDir()
     for (const name of ['a-b-0', 'a-b-11']) {
       await runCommand(Append, [join(dir, name)], { stdin: `of ${name}` })
     }
@@ -260,7 +260,7 @@ describe('the partition of a record', () => {
   }
 
   test('is a topic and a number', async () => {
-    const dir = await root()
+    const dir = await logDir()
     const both = [
       { topic: 'a-b', partition: 0 },
       { topic: 'a-b', partition: 11 },
@@ -275,7 +275,7 @@ describe('the partition of a record', () => {
   })
 
   test.each([1, 2])('is named if a directory of %i is, by read and export alike', async (count) => {
-    const dir = await root()
+    const dir = await logDir()
     if (count === 1) rmSync(join(dir, 'a-b-11'), { recursive: true })
     const lines = (text: string): unknown[] =>
       text
@@ -295,7 +295,7 @@ describe('the partition of a record', () => {
       expect(one.stdout).toMatch(/^\{"offset":0,/)
       expect((await runCommand(Export, argv)).stdout).toBe(one.stdout)
     }
-    const copy = join(temporaryFolder(), 'copy-0')
+    const copy = join(temporaryDir(), 'copy-0')
     const run = await runCommand(Append, [copy, '--input', 'ndjson'], { stdin: read.stdout })
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
     const values = await runCommand(Read, [copy, '--template', '%s\\n'])
@@ -303,12 +303,12 @@ describe('the partition of a record', () => {
   })
 
   test('does not matter to an import if it is only one', async () => {
-    const dir = await root()
+    const dir = await logDir()
     rmSync(join(dir, 'a-b-11'), { recursive: true })
     for (const format of ['csv', 'parquet', 'ndjson.gz']) {
-      const file = join(temporaryFolder(), `out.${format}`)
+      const file = join(temporaryDir(), `out.${format}`)
       await runCommand(Export, [dir, '--output', file])
-      const copy = join(temporaryFolder(), 'copy-0')
+      const copy = join(temporaryDir(), 'copy-0')
       const run = await runCommand(Import, [copy, file])
       expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
       expect((await runCommand(Read, [copy, '--template', '%s'])).stdout).toBe('of a-b-0')
@@ -319,7 +319,7 @@ describe('the partition of a record', () => {
     ['csv', 'partition,value\na-b-0,x\na-b-11,y\n'],
     ['ndjson', '{"partition":"a-b-0","value":"x"}\n{"partition":"a-b-11","value":"y"}\n'],
   ])('may be a directory name in %s', async (format, stdin) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const run = await runCommand(Import, [dir, '--format', format], { stdin })
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
     expect((await runCommand(Read, [dir, '--template', '%t %p %s\\n'])).stdout).toBe(
@@ -328,7 +328,7 @@ describe('the partition of a record', () => {
   })
 
   test('is left alone in a table that has only a topic', async () => {
-    const dir = join(temporaryFolder(), 'news-0')
+    const dir = join(temporaryDir(), 'news-0')
     const run = await runCommand(Import, [dir], {
       stdin: '{"topic":"sport","key":"k","value":"x"}\n',
     })
@@ -341,7 +341,7 @@ describe('any table', () => {
 
   async function imported(stdin: string, argv: readonly string[]): Promise<string> {
     const stderr = argv.includes('--value-column') && !argv.includes('id') ? leftOut('id') : ''
-    const dir = join(temporaryFolder(), 'people-0')
+    const dir = join(temporaryDir(), 'people-0')
     const run = await runCommand(Import, [dir, '--now', '5', ...argv], { stdin })
     expect(run).toMatchObject({ stderr, exitStatus: 0 })
     return (await runCommand(Read, [dir, '--template', '%T %k=%s|'])).stdout
@@ -370,9 +370,9 @@ describe('any table', () => {
   })
 
   test('of Parquet, with an export as an example', async () => {
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     await runCommand(Export, [await partition('a:1\n'), '--output', file])
-    const dir = join(temporaryFolder(), 'copy-0')
+    const dir = join(temporaryDir(), 'copy-0')
     const argv = [dir, file, '--key-column', 'offset', '--value-column', 'key']
     expect(await runCommand(Import, argv)).toMatchObject({
       stderr: leftOut('value'),
@@ -382,7 +382,7 @@ describe('any table', () => {
   })
 
   test.each(['csv', 'json', 'ndjson'])('of %s without the column is refused', async (format) => {
-    const dir = join(temporaryFolder(), 'people-0')
+    const dir = join(temporaryDir(), 'people-0')
     const stdin = format === 'csv' ? 'id,name\n7,Ada\n' : '{"id":7,"name":"Ada"}'
     const argv = [dir, '--format', format, '--key-column', 'nr', '--json']
     const run = await runCommand(Import, argv, { stdin })
@@ -399,7 +399,7 @@ describe('any table', () => {
 describe('a number that a double cannot hold', () => {
   async function importedAgain(values: readonly string[], ...flags: string[]): Promise<string[]> {
     const dir = await partition(values.map((value) => `k:${value}\n`).join(''))
-    const [file, copy] = [join(temporaryFolder(), 'x.parquet'), join(temporaryFolder(), 'copy-0')]
+    const [file, copy] = [join(temporaryDir(), 'x.parquet'), join(temporaryDir(), 'copy-0')]
     await runCommand(Export, [dir, '--value-as=decoded', ...flags, '--output', file])
     await runCommand(Import, [copy, file, '--value-column=value'])
     return (await runCommand(Read, [copy, '--template', '%s '])).stdout.trim().split(' ')
@@ -408,7 +408,7 @@ describe('a number that a double cannot hold', () => {
   const LONG = ['1.123456789012345678', '-123456789.123456789', '1e400', '1e-400']
 
   test.each(LONG)('%s stays whole, also after the first records', async (number) => {
-    const values = [...Array<string>(SAMPLE_RECORDS + 2).fill('{"n":0.5}'), `{"n":${number}}`]
+    const values = [...Array<string>(TYPE_SAMPLE_RECORDS + 2).fill('{"n":0.5}'), `{"n":${number}}`]
     expect((await importedAgain(values)).slice(-2)).toEqual(values.slice(-2))
   })
 

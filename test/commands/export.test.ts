@@ -24,7 +24,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { isTaken, skipUnlessTaken } from '../support/part.ts'
 import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson'] as const
@@ -49,7 +49,7 @@ afterEach(async () => {
 })
 
 async function nastyPartition(): Promise<string> {
-  const dir = join(temporaryFolder(), 'nasty-0')
+  const dir = join(temporaryDir(), 'nasty-0')
   const config = ['--config', 'message.timestamp.after.max.ms=9223372036854775807']
   const argv = [dir, '--input', 'ndjson', ...config]
   const run = await runCommand(Append, argv, { stdin: NASTY.join('\n') })
@@ -110,10 +110,10 @@ async function exported(argv: readonly string[]): Promise<string> {
 describe.each(FORMATS)('%s', (format) => {
   it('restores exactly what was there', async () => {
     const dir = await nastyPartition()
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     await exported([dir, '--output', file])
     expect(existsSync(`${file}.partial`)).toBe(false)
-    const copy = join(temporaryFolder(), 'copy-0')
+    const copy = join(temporaryDir(), 'copy-0')
     const run = await runCommand(Import, [copy, file, '--json', ...FAR])
     expect([run.exitStatus, run.stderr]).toEqual([0, ''])
     expect(JSON.parse(run.stdout)).toMatchObject({ records: NASTY.length, firstOffset: 0 })
@@ -124,9 +124,9 @@ describe.each(FORMATS)('%s', (format) => {
   // Each format takes others, so that every run has all of them.
   const taken = PARTITIONS.filter((_, i) => isTaken(i + FORMATS.indexOf(format), PARTITIONS.length))
   it.each(taken)('of %s comes back', async (name) => {
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     await exported([join(ROOT, name), '--output', file])
-    const copy = join(temporaryFolder(), 'copy-0')
+    const copy = join(temporaryDir(), 'copy-0')
     const run = await runCommand(Import, [copy, file, '--compression', 'lz4'])
     expect([run.exitStatus, run.stderr]).toEqual([0, ''])
     // A tenth of the time of `toEqual`.
@@ -134,7 +134,7 @@ describe.each(FORMATS)('%s', (format) => {
   })
 
   it('is refused if the file exists, and replaces it with --force', async () => {
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     writeFileSync(file, 'mine')
     const run = await runCommand(Export, [join(ROOT, 'keyed-0'), '--output', file])
     expect(run.exitStatus).toBe(2)
@@ -150,7 +150,7 @@ describe.each(FORMATS)('%s', (format) => {
     skipUnlessTaken(2)
     const broker = await startBroker({ dir: ROOT, port: 0, readOnly: true })
     opened.push(() => broker.close())
-    const [local, remote] = [1, 2].map((i) => join(temporaryFolder(), `${i}.${format}`))
+    const [local, remote] = [1, 2].map((i) => join(temporaryDir(), `${i}.${format}`))
     const range = ['--offset', '3', '--until-offset', '20']
     await exported([join(ROOT, 'orders-lz4-0'), '--output', local ?? '', ...range])
     const address = `127.0.0.1:${broker.address.port}`
@@ -162,7 +162,7 @@ describe.each(FORMATS)('%s', (format) => {
 
 describe('a Parquet file', () => {
   it('has the columns that it is said to have', async () => {
-    const file = join(temporaryFolder(), 'out.parquet')
+    const file = join(temporaryDir(), 'out.parquet')
     await exported([join(ROOT, 'payments-0'), '--output', file, '--control', '-n', '40'])
     const bytes = readFileSync(file)
     const rows = await parquetReadObjects({
@@ -195,12 +195,12 @@ describe.each(['csv', 'tsv', 'ndjson'] as const)('--resume of %s', (format) => {
 
   it('continues after the last whole record, wherever it was cut', async () => {
     const source = await nastyPartition()
-    const whole = join(temporaryFolder(), `whole.${format}`)
+    const whole = join(temporaryDir(), `whole.${format}`)
     await exported([source, '--output', whole])
     const bytes = readFileSync(whole)
     for (let size = 0; size < bytes.length; size++) {
       if (!isTaken(size, 41)) continue
-      const file = join(temporaryFolder(), `cut.${format}`)
+      const file = join(temporaryDir(), `cut.${format}`)
       writeFileSync(`${file}.partial`, bytes.subarray(0, size))
       await exported([source, '--output', file, '--resume'])
       expect(readFileSync(file), `cut at ${size}`).toEqual(bytes)
@@ -210,7 +210,7 @@ describe.each(['csv', 'tsv', 'ndjson'] as const)('--resume of %s', (format) => {
 
   it('adds what was appended since, and nothing if there is nothing', async () => {
     const source = await nastyPartition()
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     await exported([source, '--output', file])
     const before = readFileSync(file)
     await runCommand(Append, [source, '--now', '5'], { stdin: 'later\n' })
@@ -224,18 +224,18 @@ describe.each(['csv', 'tsv', 'ndjson'] as const)('--resume of %s', (format) => {
 
   it('continues in the partition at which it stopped', async () => {
     skipUnlessTaken(3)
-    const root = join(FIXTURES, 'broker-4.1.0')
-    const whole = join(temporaryFolder(), `whole.${format}`)
-    await exported([root, '--output', whole])
-    const cut = join(temporaryFolder(), `cut.${format}`)
+    const logDir = join(FIXTURES, 'broker-4.1.0')
+    const whole = join(temporaryDir(), `whole.${format}`)
+    await exported([logDir, '--output', whole])
+    const cut = join(temporaryDir(), `cut.${format}`)
     writeFileSync(`${cut}.partial`, readFileSync(whole))
     truncateSync(`${cut}.partial`, Math.floor(statSync(whole).size * 0.6))
-    await exported([root, '--output', cut, '--resume'])
+    await exported([logDir, '--output', cut, '--resume'])
     expect(readFileSync(cut).equals(readFileSync(whole))).toBe(true)
   })
 
   it('refuses what is not an export, and leaves no copy of it', async () => {
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     writeFileSync(file, `${'something else '.repeat(40)}\nand more\n`)
     const run = await runCommand(Export, [dir, '--output', file, '--resume'])
     expect(run.exitStatus).toBe(2)
@@ -250,19 +250,19 @@ describe('damage', () => {
   const dir = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 
   it('leaves what comes before it as .partial, exit 3', async () => {
-    const file = join(temporaryFolder(), 'out.ndjson')
+    const file = join(temporaryDir(), 'out.ndjson')
     const run = await runCommand(Export, [dir, '--output', file])
     const read = await runCommand(Read, [dir, '--format', 'ndjson'])
     expect([run.exitStatus, existsSync(file)]).toEqual([3, false])
     expect(readFileSync(`${file}.partial`, 'utf8')).toBe(read.stdout)
     expect(run.stderr).toContain('out.ndjson.partial holds what was exported; --resume continues')
-    const parquet = join(temporaryFolder(), 'out.parquet')
+    const parquet = join(temporaryDir(), 'out.parquet')
     const other = await runCommand(Export, [dir, '--output', parquet])
     expect([other.exitStatus, existsSync(`${parquet}.partial`)]).toEqual([3, false])
   })
 
   it('is passed with --skip-damaged', async () => {
-    const file = join(temporaryFolder(), 'out.ndjson')
+    const file = join(temporaryDir(), 'out.ndjson')
     const run = await runCommand(Export, [dir, '--output', file, '--skip-damaged'])
     const read = await runCommand(Read, [dir, '--format', 'ndjson', '--skip-damaged'])
     expect([run.exitStatus, readFileSync(file, 'utf8')]).toEqual([3, read.stdout])
@@ -270,16 +270,16 @@ describe('damage', () => {
 })
 
 it.each(FORMATS)('a failure before the first record leaves no %s file', async (format) => {
-  const folder = temporaryFolder()
-  const argv = [join(ROOT, 'keyed-0'), '--output', join(folder, `out.${format}`)]
+  const dir = temporaryDir()
+  const argv = [join(ROOT, 'keyed-0'), '--output', join(dir, `out.${format}`)]
   const run = await runCommand(Export, [...argv, '--offset', '999999'])
   expect(run.exitStatus).toBe(1)
   expect(run.stderr).not.toContain('.partial')
-  expect(readdirSync(folder)).toEqual([])
+  expect(readdirSync(dir)).toEqual([])
 })
 
 it('stdout has what a file would have', async () => {
-  const file = join(temporaryFolder(), 'out.csv')
+  const file = join(temporaryDir(), 'out.csv')
   await exported([join(ROOT, 'keyed-0'), '--output', file])
   const { stdout } = await runBin(['export', join(ROOT, 'keyed-0'), '--format', 'csv'])
   expect(stdout).toBe(readFileSync(file, 'utf8'))
@@ -297,7 +297,7 @@ describe('records of aborted or open transactions', () => {
   const ALL = ['--isolation', 'read_uncommitted']
 
   async function mixed(): Promise<string> {
-    const dir = join(temporaryFolder(), 'mixed-0')
+    const dir = join(temporaryDir(), 'mixed-0')
     await runCommand(Append, [dir, '--now', '5'], { stdin: 'of no transaction\n' })
     await append(dir, 1, '--abort')
     await append(dir, 2, '--commit')
@@ -307,7 +307,7 @@ describe('records of aborted or open transactions', () => {
 
   it.each(FORMATS)('are counted at the end, for %s', async (format) => {
     const dir = await mixed()
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     const run = await runCommand(Export, [dir, '--output', file, ...ALL])
     expect([run.exitStatus, run.stderr]).toEqual([0, `Note: 4 records are ${leaveOut}\n`])
     const committed = ['--isolation', 'read_committed', '--force']
@@ -327,7 +327,7 @@ describe('records of aborted or open transactions', () => {
   it('are those that readers of committed records do not get', async () => {
     const dir = join(ROOT, 'payments-0')
     const records = async (...flags: string[]): Promise<number> => {
-      const file = join(temporaryFolder(), 'out.csv')
+      const file = join(temporaryDir(), 'out.csv')
       const run = await runCommand(Export, [dir, '--output', file, '--json', ...flags])
       const result = JSON.parse(run.stdout) as { records: number; uncommittedRecords: number }
       return result.records - result.uncommittedRecords
@@ -349,7 +349,7 @@ describe('records of aborted or open transactions', () => {
 
 describe('import', () => {
   it('takes any table with values, and names the invalid record', async () => {
-    const dir = join(temporaryFolder(), 'plain-0')
+    const dir = join(temporaryDir(), 'plain-0')
     const argv = [dir, '--format', 'csv', '--now', '77']
     const run = await runCommand(Import, argv, { stdin: 'key,value\na,1\n,""\n' })
     expect([run.exitStatus, run.stderr]).toEqual([0, ''])
@@ -371,7 +371,7 @@ describe('import', () => {
     ['tsv', 'a\tb\n1\t"2\n', 'line 2: a field begins with a quote that is never closed'],
     [undefined, '{a},b\n1,2\n', 'line 1: this is not JSON'],
   ])('names the line that is wrong, as %s: %j', async (format, stdin, message) => {
-    const dir = join(temporaryFolder(), 'wrong-0')
+    const dir = join(temporaryDir(), 'wrong-0')
     const flags = format === undefined ? [] : ['--format', format]
     const run = await runCommand(Import, [dir, ...flags], { stdin })
     expect(run.exitStatus).toBe(1)
@@ -381,7 +381,7 @@ describe('import', () => {
   })
 
   it('changes nothing with --dry-run', async () => {
-    const dir = join(temporaryFolder(), 'dry-0')
+    const dir = join(temporaryDir(), 'dry-0')
     const argv = [dir, '--format', 'csv', '--dry-run', '--json']
     const run = await runCommand(Import, argv, { stdin: 'value\na\nb\n' })
     expect(JSON.parse(run.stdout)).toEqual({
@@ -394,7 +394,7 @@ describe('import', () => {
   })
 
   it('reads a table that begins with a byte order mark', async () => {
-    const dir = join(temporaryFolder(), 'bom-0')
+    const dir = join(temporaryDir(), 'bom-0')
     const argv = [dir, '--format', 'csv', '--now', '5']
     const run = await runCommand(Import, argv, { stdin: '\ufeffkey,value\na,1\n' })
     expect([run.exitStatus, run.stderr]).toEqual([0, ''])
@@ -402,9 +402,9 @@ describe('import', () => {
   })
 
   it.each(['GZIP', 'ZSTD', 'BROTLI', 'SNAPPY'] as const)('reads Parquet with %s', async (codec) => {
-    const file = join(temporaryFolder(), 'other.parquet')
+    const file = join(temporaryDir(), 'other.parquet')
     writeFileSync(file, await parquetWith(codec))
-    const dir = join(temporaryFolder(), 'codec-0')
+    const dir = join(temporaryDir(), 'codec-0')
     const run = await runCommand(Import, [dir, file, '--now', '5'])
     expect([run.exitStatus, run.stderr]).toEqual([0, ''])
     const made = await contents(dir)
@@ -422,39 +422,39 @@ describe('import', () => {
     ['compressed with LZO, which is not supported', () => parquetWith('LZO')],
     ['cannot be read as Parquet', async () => withHarm(await parquetWith('ZSTD'))],
   ] as const)('reports that a file %s', async (talk, bytes) => {
-    const folder = temporaryFolder()
-    const file = join(temporaryFolder(), 'other.parquet')
+    const dir = temporaryDir()
+    const file = join(temporaryDir(), 'other.parquet')
     writeFileSync(file, await bytes())
     for (const more of [[], ['--dry-run']]) {
-      const run = await runCommand(Import, [join(folder, 'a-0'), file, '--json', ...more])
+      const run = await runCommand(Import, [join(dir, 'a-0'), file, '--json', ...more])
       expect(run.exitStatus).toBe(1)
       const { error } = JSON.parse(run.stdout) as { error: Record<string, unknown> }
       expect(error).toMatchObject({ code: 'KAFKATS_INVALID_INPUT', file })
       expect(error['message']).toContain(talk)
     }
-    expect(readdirSync(folder)).toEqual([])
+    expect(readdirSync(dir)).toEqual([])
   })
 
   it.each(FORMATS)('asks before it merges the %s of a log directory', async (format) => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of ['a-0', 'a-1', 'b-0']) {
-      await runCommand(Append, [join(root, name)], { stdin: `of ${name}` })
+      await runCommand(Append, [join(logDir, name)], { stdin: `of ${name}` })
     }
-    const file = join(temporaryFolder(), `out.${format}`)
-    await exported([root, '--output', file])
-    const folder = temporaryFolder()
-    const dir = join(folder, 'copy-0')
+    const file = join(temporaryDir(), `out.${format}`)
+    await exported([logDir, '--output', file])
+    const directory = temporaryDir()
+    const dir = join(directory, 'copy-0')
     const values = async (): Promise<unknown[]> =>
       (await contents(dir)).map((r) => (r as unknown[])[2])
     const refused = await runCommand(Import, [dir, file])
     expect(refused.exitStatus).toBe(1)
     expect(refused.stderr).toContain('is an export of several partitions, a-0 among them')
     expect(refused.stderr).toContain('--from-partition a-0')
-    expect(readdirSync(folder)).toEqual([])
+    expect(readdirSync(directory)).toEqual([])
     const absent = await runCommand(Import, [dir, file, '--from-partition', 'c-0'])
     expect(absent.exitStatus).toBe(1)
     expect(absent.stderr).toContain('it has records of a-0, a-1, b-0')
-    expect(readdirSync(folder)).toEqual([])
+    expect(readdirSync(directory)).toEqual([])
     expect((await runCommand(Import, [dir, file, '--from-partition', 'a-1'])).exitStatus).toBe(0)
     expect(await values()).toEqual(['of a-1'])
     expect((await runCommand(Import, [dir, file, '--merge'])).exitStatus).toBe(0)
@@ -462,9 +462,9 @@ describe('import', () => {
   })
 
   it('refuses control records', async () => {
-    const file = join(temporaryFolder(), 'out.csv')
+    const file = join(temporaryDir(), 'out.csv')
     await exported([join(ROOT, 'payments-0'), '--output', file, '--control'])
-    const run = await runCommand(Import, [join(temporaryFolder(), 'copy-0'), file])
+    const run = await runCommand(Import, [join(temporaryDir(), 'copy-0'), file])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('control record')
   })

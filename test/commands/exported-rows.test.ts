@@ -8,7 +8,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { partitionByHash } from '../../src/operations/append/key-hashes.ts'
 import { partitionForKey } from '../../src/records/murmur2.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -41,7 +41,7 @@ function exportOf(place: Place, keys = KEYS, timestamp?: number): string {
 }
 
 function fileOf(text: string): string {
-  const path = join(temporaryFolder(), 'rows.ndjson')
+  const path = join(temporaryDir(), 'rows.ndjson')
   writeFileSync(path, text)
   return path
 }
@@ -52,7 +52,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
     const to =
       where === 'a cluster'
         ? ['-b', addressOf(await served({ topics: { [topic]: { partitions } } })), '--topic', topic]
-        : [temporaryFolder(), '--topic', topic]
+        : [temporaryDir(), '--topic', topic]
     const count = where === 'a cluster' ? [] : ['--partitions', String(partitions)]
     if (state === 'used' || state === 'empty')
       await runCommand(Append, [...to, ...count], { stdin: state === 'used' ? 'old\n' : '' })
@@ -217,7 +217,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
     'copy places some partitions in their topic with %d partitions, %s',
     async (partitions, state, place) => {
       skipUnlessTaken(2)
-      const from = temporaryFolder()
+      const from = temporaryDir()
       await succeeds(Import, from, fileOf(exportOf(crc32)))
       const to = await topicOf('prices', partitions, state)
       const sources = readdirSync(from)
@@ -235,7 +235,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
 })
 
 test('a copy of a topic that has grown ends with the new value of each key', async () => {
-  const [grown, copy] = [temporaryFolder(), temporaryFolder()]
+  const [grown, copy] = [temporaryDir(), temporaryDir()]
   for (const [value, partitions] of [
     ['old', '2'],
     ['new', '3'],
@@ -271,14 +271,14 @@ describe('a long pipe', () => {
     (await succeeds(Read, dir, '--template', '%k %p\\n')).trim().split('\n').sort()
 
   test('gives a topic only its own rows', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const stdin = pipeOf(rowOf('payments', 1, 'paid'))
     await runCommand(Import, [dir, '--topic=payments', '--partitions=2'], { stdin })
     expect(await linesIn(dir)).toEqual(['paid 1'])
   })
 
   test('is placed by key if its last row names a partition that the topic lacks', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const stdin = pipeOf(rowOf('orders', 2, 'k200'))
     await runCommand(Import, [dir, '--topic=orders', '--partitions=2'], { stdin })
     const keys = Array.from({ length: 201 }, (_, row) => `k${row}`)
@@ -286,12 +286,12 @@ describe('a long pipe', () => {
   })
 
   test('of one partition goes into a partition', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     expect((await runCommand(Import, [dir], { stdin: pipeOf('') })).stdout).toContain('200 records')
   })
 
   test('writes nothing if it cannot be held', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const name of ['TMPDIR', 'TEMP']) vi.stubEnv(name, join(dir, 'missing'))
     const stdin = pipeOf(rowOf('payments', 0, 'paid'))
     const argv = [dir, '--topic=payments', '--partitions=1']

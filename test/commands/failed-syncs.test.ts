@@ -11,7 +11,7 @@ import { Log } from '../../src/storage/index.ts'
 import { atEndOfTest, endTest } from '../support/cleanup.ts'
 import { failing, onFailingDisk, type PowerCut } from '../support/durability/failing-disk.ts'
 import { attempt, DATA, LINES, prepared, run, serve } from '../support/durability/writers.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { addressOf, produce, source } from '../support/mirrored.ts'
 import { part } from '../support/part.ts'
@@ -101,8 +101,8 @@ const ASIDE =
 const INTERNAL = /^__/
 
 /** The records of each log below a directory, and the bytes of each export. */
-function resultIn(root: string): Record<string, unknown> {
-  const paths = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(
+function resultIn(logDir: string): Record<string, unknown> {
+  const paths = readdirSync(logDir, { recursive: true, encoding: 'utf8' }).filter(
     (path) => !ASIDE.test(path),
   )
   const logs = new Set(
@@ -111,7 +111,7 @@ function resultIn(root: string): Record<string, unknown> {
   const result: Record<string, unknown> = {}
   for (const dir of logs) {
     try {
-      const records = recordsOf(join(root, dir))
+      const records = recordsOf(join(logDir, dir))
       result[dir] = INTERNAL.test(basename(dir)) ? 'readable' : records
     } catch (error) {
       // The source of a salvage stays damaged.
@@ -120,7 +120,7 @@ function resultIn(root: string): Record<string, unknown> {
     }
   }
   for (const path of paths)
-    if (/^out\./.test(path)) result[path] = readFileSync(join(root, path), 'hex')
+    if (/^out\./.test(path)) result[path] = readFileSync(join(logDir, path), 'hex')
   return result
 }
 
@@ -161,7 +161,7 @@ it.each([
   ['has synced them', '--fsync=batch', 1],
   ['has not', '--fsync=end', 0],
 ])('append keeps and reports the records of a pipe if it %s', async (_, fsync, records) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const log = join(dir, 't-0')
   const isFirst = failing(/\.log$/)
   const isFailing = (path: string): boolean => statSync(path).size > 600 && isFirst(path)
@@ -178,7 +178,7 @@ it('mirror', async () => {
   await failEachSync(2, async (disk) => {
     const broker = await source({ dir: join(await prepared([DATA]), 'data') })
     const line = `mirror @/copy --once --keep=0 --bootstrap-server=${addressOf(broker)}`
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const cut = await disk.run(dir, async () => {
       for (const batches of [0, 2]) {
         produce(broker, 'payments', batches)
@@ -242,7 +242,7 @@ describe.each([
 
 it('a Log with flush.messages=1 repeats each append that has thrown', () =>
   failEachSync(2, async (disk) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const config = { 'segment.bytes': '1000', 'flush.messages': '1' }
     let log: Log | undefined
     const cut = await disk.run(dir, async () => {
@@ -264,7 +264,7 @@ it('a Log with flush.messages=1 repeats each append that has thrown', () =>
 
 it.each(['goes on', 'is restarted'])('a broker with flush.messages=1 %s', (how) =>
   failEachSync(2, async (disk) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const clock = new ManualClock(Date.now())
     const config = { 'flush.messages': '1', 'segment.ms': '15' }
     const start = async (): Promise<Broker> => {

@@ -7,19 +7,19 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 /** Returns the directory of a partition for each list of values. */
 async function partitionsOf(...lists: string[][]): Promise<string[]> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const [index, values] of lists.entries()) {
-    await runCommand(Append, [join(root, `t-${index}`), '-K', '|'], {
+    await runCommand(Append, [join(logDir, `t-${index}`), '-K', '|'], {
       stdin: values.map((value) => `k|${value}\n`).join(''),
     })
   }
-  return lists.map((_, index) => join(root, `t-${index}`))
+  return lists.map((_, index) => join(logDir, `t-${index}`))
 }
 
 test('each command and function notes once what a condition could not see', async () => {
@@ -29,7 +29,7 @@ test('each command and function notes once what a condition could not see', asyn
     '--where left out values that are not JSON, such as the one at offset 1 of t-1',
     'no searched record has the field body.n; a path of --where begins inside the value, with a name such as "n", "m"',
   ]
-  const output = join(temporaryFolder(), 'out.parquet')
+  const output = join(temporaryDir(), 'out.parquet')
   for (const [command, ...flags] of [
     [Read],
     [Read, '--count'],
@@ -94,18 +94,18 @@ describe('an unquoted text that breaks the grammar', () => {
     'is refused before anything is printed, written or erased: %s',
     async (where) => {
       const dirs = await partitionsOf(values)
-      const folder = temporaryFolder()
+      const dir = temporaryDir()
       for (const [command, ...flags] of [
         [Read],
         [Erase],
-        [Export, '-o', join(folder, 'a.csv')],
+        [Export, '-o', join(dir, 'a.csv')],
       ] as const) {
         const run = await runCommand(command, [...dirs, '--where', where, ...flags])
         expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
         expect(run.stderr).toContain('is not a condition')
       }
       await expect(readRecords(dirs, { where }).next()).rejects.toThrow('is not a condition')
-      expect(readdirSync(folder)).toEqual([])
+      expect(readdirSync(dir)).toEqual([])
       expect(await succeeds(Read, ...dirs, '--count')).toBe(`${values.length}\n`)
     },
   )
@@ -113,7 +113,7 @@ describe('an unquoted text that breaks the grammar', () => {
 
 describe('in an internal topic', () => {
   const OFFSETS = '__consumer_offsets-0'
-  const root = join(FIXTURES, 'broker-4.1.0')
+  const logDir = join(FIXTURES, 'broker-4.1.0')
 
   test.each([
     [OFFSETS, '--where=offset = 5', '"offset":5,'],
@@ -127,14 +127,14 @@ describe('in an internal topic', () => {
       'TopicRecord {"name":"keyed"',
     ],
   ])('%s %s selects what read prints', async (name, flag, text) => {
-    const dir = join(root, name)
+    const dir = join(logDir, name)
     const lines = (await succeeds(Read, dir)).split('\n').filter((line) => line.includes(text))
     expect(await succeeds(Read, dir, flag)).toBe(`${lines.join('\n')}\n`)
   })
 
   test('erase takes a condition on the fields, but no name of a field for a match', async () => {
-    const dir = join(temporaryFolder(), OFFSETS)
-    cpSync(join(root, OFFSETS), dir, { recursive: true })
+    const dir = join(temporaryDir(), OFFSETS)
+    cpSync(join(logDir, OFFSETS), dir, { recursive: true })
     expect(await succeeds(Erase, dir, '--key-regex=partition')).toMatch(/stored bytes.*No record/s)
     await succeeds(Erase, dir, '--where=offset = 5')
     expect(await succeeds(Read, dir)).not.toContain('"offset":5,')

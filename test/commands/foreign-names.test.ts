@@ -4,10 +4,10 @@ import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openLog } from '../../src/index.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { lookingRootLines } from '../support/command-lines.ts'
+import { lookingLogDirLines } from '../support/command-lines.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
-import { commandNamed, rootWith } from '../support/readers.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
+import { commandNamed, logDirWith } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const run = async ([name = '', ...argv]: readonly string[]) =>
@@ -28,7 +28,7 @@ describe.each([
   ['20260104.log', Buffer.from(TEXT)],
 ])('the file %s of another program', (name, bytes) => {
   test.each(['read', 'verify'])('gets no note from %s', async (command) => {
-    const data = temporaryFolder()
+    const data = temporaryDir()
     await run(['append', join(data, 'orders-0'), '--value', 'a'])
     put(join(data, 'streams/0_0/rocksdb', name), bytes)
     put(join(data, 'jobs', name), bytes)
@@ -43,8 +43,8 @@ describe.each([
     ['truncate', '--to-offset', '0', '--yes'],
     ['retain', '--config', 'retention.ms=1'],
   ])('gets nothing beside it from %s', async (command, ...flags) => {
-    for (const folder of ['store', '2026-01']) {
-      const dir = put(join(temporaryFolder(), folder, name), bytes)
+    for (const directory of ['store', '2026-01']) {
+      const dir = put(join(temporaryDir(), directory, name), bytes)
       for (const path of [dir, dirname(dir)]) {
         const { exitStatus, stderr } = await run([command, path, ...flags])
         expect(stderr).toContain('neither a partition nor a log directory')
@@ -55,7 +55,7 @@ describe.each([
   })
 
   test('does not make its directory a log to append to', async () => {
-    const dir = put(join(temporaryFolder(), 'store', name), bytes)
+    const dir = put(join(temporaryDir(), 'store', name), bytes)
     expect((await run(['append', dir, '--value', 'a'])).stderr).toContain('holds no segment')
     await expect(openLog(dir)).rejects.toThrow('holds no segment')
     expect(readdirSync(dir)).toEqual([name])
@@ -63,7 +63,7 @@ describe.each([
 })
 
 test('a segment with a short name is read, and is noted where it is left out', async () => {
-  const data = temporaryFolder()
+  const data = temporaryDir()
   await run(['append', join(data, 'orders-0'), '--value', 'a'])
   const file = join(data, 'saved', '000008.log')
   put(file, '')
@@ -75,25 +75,25 @@ test('a segment with a short name is read, and is noted where it is left out', a
 
 describe('a file that is named like a partition', () => {
   test.each(['kraft', 'zookeeper'])('changes no result on a log directory of %s', async (mode) => {
-    const root =
+    const logDir =
       mode === 'kraft'
-        ? rootWith(join(temporaryFolder(), 'data'), ['keyed-0'])
+        ? logDirWith(join(temporaryDir(), 'data'), ['keyed-0'])
         : copyFixture('releases/1.1.1')
     const results = async () => {
       const all = []
-      for (const line of lookingRootLines(root)) {
+      for (const line of lookingLogDirLines(logDir)) {
         const { stdout, stderr, exitStatus } = await run(line)
         all.push([line[0], exitStatus, stderr, stdout.replace(/ in [\d.]+ m?s/, '')])
       }
       return all
     }
     const before = await results()
-    put(join(root, ROTATED), TEXT)
+    put(join(logDir, ROTATED), TEXT)
     expect(await results()).toEqual(before)
   })
 
   test('is no partition of the topic that is appended to', async () => {
-    const data = temporaryFolder()
+    const data = temporaryDir()
     await run(['append', join(data, 'orders-0'), '--value', 'a'])
     put(join(data, 'orders-2026'), TEXT)
     expect((await run(['append', data, '--topic', 'orders', '--value', 'b'])).exitStatus).toBe(0)
@@ -101,13 +101,13 @@ describe('a file that is named like a partition', () => {
   })
 
   test('leaves room for an adoption', async () => {
-    const into = put(join(temporaryFolder(), 'new', ROTATED), TEXT)
+    const into = put(join(temporaryDir(), 'new', ROTATED), TEXT)
     const adopted = await run(['adopt', join(FIXTURES, 'broker-4.1.0/keyed-0'), '--into', into])
     expect(adopted.exitStatus, adopted.stderr).toBe(0)
   })
 
   test('lets a broker start, also in a directory that is named like a partition', async () => {
-    const dir = put(join(temporaryFolder(), 'broker-1', ROTATED), TEXT)
+    const dir = put(join(temporaryDir(), 'broker-1', ROTATED), TEXT)
     put(join(dir, 'server.log'), TEXT)
     for (let start = 0; start < 2; start++) {
       const broker = await startBroker({ dir })

@@ -6,13 +6,13 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { readingsOf } from '../../src/sources/read/where/formatted-number.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 /** The amount at offset 1 lies between two plain ones. */
 async function salesWith(amount: string): Promise<string> {
-  const dir = join(temporaryFolder(), 'sales-0')
+  const dir = join(temporaryDir(), 'sales-0')
   const rows = ['19.99', amount, '320.10'].map((it, id) => JSON.stringify({ id, amount: it }))
   await runCommand(Append, [dir], { stdin: rows.join('\n') })
   return dir
@@ -128,19 +128,19 @@ test('a formatted number outside the range is no reason to fail', async () => {
 })
 
 test('no count is printed, no file is left, and nothing is erased', async () => {
-  const [dir, folder] = [await salesWith('1,250.50'), temporaryFolder()]
+  const [dir, directory] = [await salesWith('1,250.50'), temporaryDir()]
   for (const [command, ...flags] of [
     [Read, '--count'],
     [Read, '--count', '--skip-damaged'],
     [Read, '--count', '--value-decoder=json'],
-    [Export, '-o', join(folder, 'a.csv')],
-    [Export, '-o', join(folder, 'a.parquet')],
+    [Export, '-o', join(directory, 'a.csv')],
+    [Export, '-o', join(directory, 'a.parquet')],
     [Erase],
   ] as const) {
     const run = await runCommand(command, [dir, '--where=amount > 10', ...flags])
     expect(run, flags.join(' ')).toMatchObject({ stdout: '', exitStatus: 1 })
   }
-  expect(readdirSync(folder)).toEqual([])
+  expect(readdirSync(directory)).toEqual([])
   expect(await succeeds(Read, dir, '--count')).toBe('3\n')
 })
 
@@ -151,7 +151,7 @@ test.each([
   ['amount = NaN', '0'],
   ['other = 1', ''],
 ])('%s reads values with NaN and Infinity, and selects %j', async (where, stdout) => {
-  const dir = join(temporaryFolder(), 'sales-0')
+  const dir = join(temporaryDir(), 'sales-0')
   const amounts = ['NaN', 'Infinity', '-Infinity', '5', '"inf"']
   const stdin = amounts.map((it, id) => `{"id": ${id}, "amount": ${it}}\n`).join('')
   await runCommand(Append, [dir], { stdin })
@@ -170,7 +170,7 @@ test.each([
 ])(
   'a whole value %j, which is not JSON, is judged as that string',
   async (text, stdout, exitStatus) => {
-    const dir = join(temporaryFolder(), 'sales-0')
+    const dir = join(temporaryDir(), 'sales-0')
     await runCommand(Append, [dir], { stdin: `19.99\n${text}\n320.10\n` })
     expect(await read(dir, '$ > 100')).toMatchObject({ stdout, exitStatus })
   },

@@ -7,10 +7,10 @@ import { NotAPartitionError } from '../../src/base/errors.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
 import { verify } from '../../src/operations/index.ts'
 import { Broker } from '../../src/server/index.ts'
-import { dataRootOf, diskFileSystem, Log } from '../../src/storage/index.ts'
+import { logDirOf, diskFileSystem, Log } from '../../src/storage/index.ts'
 import { opened, valuesOf } from '../operations/record-log/opened.ts'
 import { lookingLines } from '../support/command-lines.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -21,30 +21,30 @@ async function kafkats([id = '', ...argv]: readonly string[], stdin = '') {
   return runCommand(found.default, argv, { stdin })
 }
 
-function folderWith(...files: readonly string[]): string {
-  const folder = temporaryFolder()
+function dirWith(...files: readonly string[]): string {
+  const dir = temporaryDir()
   for (const file of files) {
-    mkdirSync(dirname(join(folder, file)), { recursive: true })
-    writeFileSync(join(folder, file), '')
+    mkdirSync(dirname(join(dir, file)), { recursive: true })
+    writeFileSync(join(dir, file), '')
   }
-  return folder
+  return dir
 }
 
 const SEGMENT = '00000000000000000000.log'
 const valuesIn = async (dir: string) => valuesOf((await opened(dir, { readOnly: true })).log.read())
 
 test.each([
-  ['is new', () => join(temporaryFolder(), 'a/my log')],
-  ['is empty', () => folderWith()],
-  ['is a new volume', () => folderWith('lost+found/#12')],
-  ['git keeps', () => folderWith('.gitkeep', '.gitignore')],
-  ['macOS has shown', () => folderWith('.DS_Store')],
-  ['lies beside a copied segment', () => join(folderWith(`a/${SEGMENT}`), 'a/events')],
+  ['is new', () => join(temporaryDir(), 'a/my log')],
+  ['is empty', () => dirWith()],
+  ['is a new volume', () => dirWith('lost+found/#12')],
+  ['git keeps', () => dirWith('.gitkeep', '.gitignore')],
+  ['macOS has shown', () => dirWith('.DS_Store')],
+  ['lies beside a copied segment', () => join(dirWith(`a/${SEGMENT}`), 'a/events')],
   [
     'a killed opening has left',
-    () => folderWith('.lock', 'leader-epoch-checkpoint', 'kafkats-checkpoint'),
+    () => dirWith('.lock', 'leader-epoch-checkpoint', 'kafkats-checkpoint'),
   ],
-  ['holds a segment among other files', () => folderWith(SEGMENT, 'README')],
+  ['holds a segment among other files', () => dirWith(SEGMENT, 'README')],
 ])('each writer takes a directory that %s', async (_, make) => {
   for (const write of [
     (dir: string) => kafkats(['append', dir], 'x'),
@@ -65,7 +65,7 @@ test.each([
 test.each(['.gitkeep', '.gitignore', '.DS_Store'])(
   'a destination with only %s counts as empty, and keeps that file',
   async (name) => {
-    const log = join(temporaryFolder(), 'a-0')
+    const log = join(temporaryDir(), 'a-0')
     await kafkats(['append', log], 'x')
     for (const write of [
       (dir: string) => kafkats(['copy', log, dir]),
@@ -73,7 +73,7 @@ test.each(['.gitkeep', '.gitignore', '.DS_Store'])(
       (dir: string) => kafkats(['recover', log, '--salvage', dir]),
       (dir: string) => runCommand(BenchWrite, ['--records=10', '--dir', dir]),
     ]) {
-      const dir = join(folderWith(`b-0/${name}`), 'b-0')
+      const dir = join(dirWith(`b-0/${name}`), 'b-0')
       const { exitStatus, stderr } = await write(dir)
       expect(exitStatus, stderr).toBe(0)
       expect(existsSync(join(dir, name))).toBe(true)
@@ -91,48 +91,48 @@ test.each<[reason: string, file: string, name?: string]>([
   ['is inside the log', `t-0/${SEGMENT}`, 't-0/app.log'],
   ['is inside the log', `t-0/${SEGMENT}`, 't-0/a/b'],
 ])('each writer refuses with "%s"', async (reason, file, name = 'data') => {
-  const folder = folderWith(file)
-  const dir = join(folder, name)
-  const before = readdirSync(folder, { recursive: true })
+  const directory = dirWith(file)
+  const dir = join(directory, name)
+  const before = readdirSync(directory, { recursive: true })
   const run = await kafkats(['append', dir], 'x')
   expect(run.exitStatus).toBe(2)
   expect(run.stderr).toContain(reason)
   expect((await kafkats(['import', dir], '{"value":"x"}')).exitStatus).not.toBe(0)
   await expect(opened(dir)).rejects.toThrow(reason)
   expect(() => Log.open(dir)).toThrow(NotAPartitionError)
-  expect(readdirSync(folder, { recursive: true })).toEqual(before)
+  expect(readdirSync(directory, { recursive: true })).toEqual(before)
 })
 
 test('append refuses a backup, the name of a deleted partition, and a bad topic', async () => {
-  const folder = temporaryFolder()
-  const dir = join(folder, 'events')
+  const directory = temporaryDir()
+  const dir = join(directory, 'events')
   await kafkats(['append', dir], 'x')
   await kafkats(['truncate', dir, '--to-offset=0', '--yes'])
   const backup = readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? ''
   for (const argv of [
     [join(dir, backup)],
-    [join(folder, 'a-0.0123456789abcdef0123456789abcdef-delete')],
-    [folder, '--topic=a b', '--partition=0'],
+    [join(directory, 'a-0.0123456789abcdef0123456789abcdef-delete')],
+    [directory, '--topic=a b', '--partition=0'],
     ['-'],
   ])
     expect((await kafkats(['append', ...argv], 'x')).exitStatus, argv.join()).toBe(2)
 })
 
 test('an append creates such a log without a note', async () => {
-  const dir = join(temporaryFolder(), 'events')
+  const dir = join(temporaryDir(), 'events')
   expect((await kafkats(['append', dir], 'x')).stderr).toBe('')
 })
 
 test('messages give such a log no partition number, and do not call it a log directory', async () => {
-  const dir = join(temporaryFolder(), 'logs/events')
+  const dir = join(temporaryDir(), 'logs/events')
   await kafkats(['append', dir], 'x')
   expect((await kafkats(['info', dir])).stdout).not.toMatch(/partition +-1/)
   expect((await kafkats(['info', dirname(dir)])).stderr).toContain('name the log below it')
 })
 
 test('import makes a log directory only of records that name a partition of a topic', async () => {
-  const folder = temporaryFolder()
-  const at = (name: string) => join(folder, name)
+  const dir = temporaryDir()
+  const at = (name: string) => join(dir, name)
   for (const name of ['a-0', 'a-1', 'one', 'two']) await kafkats(['append', at(name)], name)
   await kafkats(['export', at('a-0'), at('a-1'), '-o', at('topic.csv')])
   await kafkats(['export', at('one'), at('two'), '-o', at('logs.csv')])
@@ -147,8 +147,8 @@ test('import makes a log directory only of records that name a partition of a to
 })
 
 test('a copied segment keeps no import from making partitions, and no output spoils a log', async () => {
-  const folder = folderWith('downloads/00000000000000000000.log')
-  const at = (name: string) => join(folder, name)
+  const dir = dirWith('downloads/00000000000000000000.log')
+  const at = (name: string) => join(dir, name)
   for (const name of ['a-0', 'a-1', 'events']) await kafkats(['append', at(name)], name)
   await kafkats(['export', at('a-0'), at('a-1'), '-o', at('topic.csv')])
   await kafkats(['import', at('downloads'), at('topic.csv')])
@@ -160,8 +160,8 @@ test('a copied segment keeps no import from making partitions, and no output spo
 })
 
 test('the other commands take such a log', async () => {
-  const folder = temporaryFolder()
-  const [dir, twin] = [join(folder, 'events'), join(folder, 'copies/events')]
+  const directory = temporaryDir()
+  const [dir, twin] = [join(directory, 'events'), join(directory, 'copies/events')]
   for (const text of ['a:1', 'a:2', 'b:3', 'c:4'])
     await kafkats(['append', dir, '-K:', '--config=segment.bytes=100'], text)
   for (const line of [
@@ -182,7 +182,7 @@ test('the other commands take such a log', async () => {
 })
 
 test('a program keeps its logs and their starts while its directory is served, and afterwards', async () => {
-  const data = temporaryFolder()
+  const data = temporaryDir()
   const run = async (names: readonly string[]) => {
     const logs = []
     for (const name of names) logs.push((await opened(join(data, name))).log)
@@ -210,12 +210,12 @@ test('a program keeps its logs and their starts while its directory is served, a
 })
 
 test("a renamed copy of a partition opens a broker's log directory to no new name", async () => {
-  const data = folderWith(
+  const data = dirWith(
     'meta.properties',
     ...[SEGMENT, 'leader-epoch-checkpoint', 'partition.metadata'].map((name) => `a-0.bak/${name}`),
   )
   expect((await kafkats(['append', join(data, 'a')], 'x')).exitStatus).toBe(2)
-  expect(dataRootOf(diskFileSystem, join(data, 'a-0.bak'))).toBe(data)
+  expect(logDirOf(diskFileSystem, join(data, 'a-0.bak'))).toBe(data)
 })
 
 test.each<[what: string, files: string[], destination: string]>([
@@ -226,11 +226,11 @@ test.each<[what: string, files: string[], destination: string]>([
   ['a new directory in a partition', [`b-0/${SEGMENT}`, 'b-0/leader-epoch-checkpoint'], 'b-0/x/y'],
   ["a new directory in a broker's partition", ['meta.properties', `b-0/${SEGMENT}`], 'b-0/x'],
 ])('no writer makes a topic inside %s', async (_, files, destination) => {
-  const source = join(temporaryFolder(), 'a-0')
+  const source = join(temporaryDir(), 'a-0')
   await kafkats(['append', source], 'x')
-  const folder = folderWith(...files)
-  const dir = join(folder, destination)
-  const before = readdirSync(folder, { recursive: true })
+  const directory = dirWith(...files)
+  const dir = join(directory, destination)
+  const before = readdirSync(directory, { recursive: true })
   for (const line of [
     ['copy', source, dir, '--partitions=1'],
     ['append', dir, '--partitions=1'],
@@ -241,7 +241,7 @@ test.each<[what: string, files: string[], destination: string]>([
     expect(exitStatus, line.join(' ')).toBe(2)
     expect(stderr).toContain('cannot hold the topic t')
   }
-  expect(readdirSync(folder, { recursive: true })).toEqual(before)
+  expect(readdirSync(directory, { recursive: true })).toEqual(before)
 })
 
 test.each([
@@ -251,11 +251,11 @@ test.each([
 ])(
   'each writer makes a topic below a directory such as case-12 with the copied files %j',
   async (files) => {
-    const source = join(temporaryFolder(), 'a-0')
+    const source = join(temporaryDir(), 'a-0')
     await kafkats(['append', source], 'x')
-    const folder = join(folderWith(...files.map((name) => `case-12/${name}`)), 'case-12')
+    const directory = join(dirWith(...files.map((name) => `case-12/${name}`)), 'case-12')
     for (const line of [['copy', source], ['append'], ['import']]) {
-      const dir = join(folder, line[0] ?? '', 'out')
+      const dir = join(directory, line[0] ?? '', 'out')
       const run = await kafkats([...line, dir, '--topic=t', '--partitions=1'], '{"value":"x"}')
       expect(run.exitStatus, run.stderr).toBe(0)
       expect(await valuesIn(join(dir, 't-0'))).toHaveLength(1)
@@ -264,8 +264,8 @@ test.each([
 )
 
 test('a destination with the name of the only log is its copy', async () => {
-  const folder = temporaryFolder()
-  const at = (path: string) => join(folder, path)
+  const dir = temporaryDir()
+  const at = (path: string) => join(dir, path)
   await kafkats(['append', at('data/orders')], 'x')
   await kafkats(['copy', at('data/orders'), at('backup/orders')])
   await kafkats(['copy', at('backup/orders'), `${at('restored/orders')}/`])
@@ -276,7 +276,7 @@ test('a destination with the name of the only log is its copy', async () => {
 })
 
 test('a directory that has only such logs stands for all of them', async () => {
-  const [data, backup] = [temporaryFolder(), temporaryFolder()]
+  const [data, backup] = [temporaryDir(), temporaryDir()]
   for (const name of ['orders', 'users']) await kafkats(['append', join(data, name)], name)
   expect(await kafkats(['copy', data, backup])).toMatchObject({ exitStatus: 0, stderr: '' })
   for (const name of ['orders', 'users']) expect(await valuesIn(join(backup, name))).toEqual([name])

@@ -19,7 +19,7 @@ import { groupsText } from '../../src/render/summary/groups.ts'
 import { emptyBatch } from '../../src/storage/cleaner/batch-filter.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 /** An hour after the groups were left. */
@@ -34,7 +34,7 @@ async function groupsOf(argv: readonly string[]): Promise<readonly GroupSummary[
 
 /** Appends an update of where the group is in t-none-0, or deletes that. */
 async function append(
-  root: string,
+  logDir: string,
   update: Pick<ShareUpdateValue, 'startOffset' | 'deliveryCompleteCount'> | null,
 ): Promise<void> {
   const place = { groupId: 'g-share', topicId: 'rLjrOXnNSk6CD8MMF7_cpw', partition: 0 }
@@ -48,17 +48,17 @@ async function append(
     key: key.view().toString('base64'),
     value: update === null ? null : value.view().toString('base64'),
   }
-  const argv = [join(root, '__share_group_state-1'), '--input', 'ndjson', '--encoding', 'base64']
+  const argv = [join(logDir, '__share_group_state-1'), '--input', 'ndjson', '--encoding', 'base64']
   const run = await runCommand(Append, argv, { stdin: JSON.stringify(record) })
   expect(run).toMatchObject({ exitStatus: 0 })
 }
 
-async function appendGroupRecords(root: string, records: readonly GroupRecord[]): Promise<void> {
+async function appendGroupRecords(logDir: string, records: readonly GroupRecord[]): Promise<void> {
   const lines = records.map((record) => {
     const { key, value } = writeGroupRecord(record, 0)
     return JSON.stringify({ key: key.toString('base64'), value: value?.toString('base64') ?? null })
   })
-  const argv = [join(root, '__consumer_offsets-0'), '--input', 'ndjson', '--encoding', 'base64']
+  const argv = [join(logDir, '__consumer_offsets-0'), '--input', 'ndjson', '--encoding', 'base64']
   expect(await runCommand(Append, argv, { stdin: lines.join('\n') })).toMatchObject({
     exitStatus: 0,
   })
@@ -84,20 +84,20 @@ it('an offset committed in a transaction counts', async () => {
 })
 
 it('a group that has read past the high watermark of a killed broker has no negative lag', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
-  const path = join(root, 'replication-offset-checkpoint')
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
+  const path = join(logDir, 'replication-offset-checkpoint')
   writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/^(\S+ \d+) \d+$/gm, '$1 1'))
-  const [group] = await groupsOf([root, '--group', 'billing-kip848', ...NOW])
+  const [group] = await groupsOf([logDir, '--group', 'billing-kip848', ...NOW])
   expect(group?.offsets.length).toBeGreaterThan(0)
   expect(group?.offsets.map(({ lag }) => lag)).toEqual(group?.offsets.map(() => 0))
 })
 
 it('a share group has its start offsets, and the lag without what it has done', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(join(FIXTURES, 'share-groups'), logDir, { recursive: true })
   const offsets = async (): Promise<readonly unknown[]> => {
-    const [group] = await groupsOf([root, '--group', 'g-share'])
+    const [group] = await groupsOf([logDir, '--group', 'g-share'])
     return group?.offsets.map((each) => [each.topic, each.partition, each.offset, each.lag]) ?? []
   }
   const grown = [
@@ -106,20 +106,20 @@ it('a share group has its start offsets, and the lag without what it has done', 
     ['t-grow', 2, 0, 3],
   ]
   expect(await offsets()).toEqual([...grown, ['t-none', 0, 0, 272]])
-  await append(root, { startOffset: 100n, deliveryCompleteCount: 0 })
+  await append(logDir, { startOffset: 100n, deliveryCompleteCount: 0 })
   expect(await offsets()).toEqual([...grown, ['t-none', 0, 100, 300]])
-  await append(root, { startOffset: -1n, deliveryCompleteCount: 7 })
+  await append(logDir, { startOffset: -1n, deliveryCompleteCount: 7 })
   expect(await offsets()).toEqual([...grown, ['t-none', 0, 100, 293]])
   // Kafka 4.1 does not say how many are done.
-  await append(root, { startOffset: 400n, deliveryCompleteCount: -1 })
+  await append(logDir, { startOffset: 400n, deliveryCompleteCount: -1 })
   expect(await offsets()).toEqual([...grown, ['t-none', 0, 400, null]])
-  await append(root, null)
+  await append(logDir, null)
   expect(await offsets()).toEqual(grown)
 })
 
 it('a member of a streams group has the partitions of its tasks', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(join(FIXTURES, 'share-groups'), logDir, { recursive: true })
   const [groupId, memberId] = ['app', 'm1']
   const none = { stateChangelogTopics: [], repartitionSinkTopics: [], sourceTopicRegex: [] }
   const records: readonly GroupRecord[] = [
@@ -148,45 +148,45 @@ it('a member of a streams group has the partitions of its tasks', async () => {
       },
     },
   ]
-  await appendGroupRecords(root, records)
-  const [group] = await groupsOf([root, '--group', groupId])
+  await appendGroupRecords(logDir, records)
+  const [group] = await groupsOf([logDir, '--group', groupId])
   expect(group).toMatchObject({ type: 'Streams', members: [{ memberId }] })
   // t-none has one partition.
   expect(group?.members[0]?.partitions).toEqual(['t-grow-0', 't-grow-2', 't-none-0'])
 })
 
 it('an open transaction before the log end is named', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
   const txn = ['--transactional', '--producer-id', '77', '--producer-epoch', '0']
-  const append = await runCommand(Append, [join(root, 'payments-0'), ...txn], { stdin: 'a\n' })
+  const append = await runCommand(Append, [join(logDir, 'payments-0'), ...txn], { stdin: 'a\n' })
   expect(append).toMatchObject({ exitStatus: 0 })
   const held = 'txgroup: 1 offset at or before an open transaction'
-  expect((await runCommand(Groups, [root, ...NOW])).stdout).toContain(held)
-  const [group] = await groupsOf([root, '--group', 'txgroup', ...NOW])
+  expect((await runCommand(Groups, [logDir, ...NOW])).stdout).toContain(held)
+  const [group] = await groupsOf([logDir, '--group', 'txgroup', ...NOW])
   expect(group?.offsets).toMatchObject([{ logEndOffset: 2643, lastStableOffset: 2642 }])
-  const path = join(root, 'replication-offset-checkpoint')
+  const path = join(logDir, 'replication-offset-checkpoint')
   writeFileSync(path, readFileSync(path, 'utf8').replace('payments 0 2643', 'payments 0 2642'))
-  expect((await runCommand(Groups, [root, ...NOW])).stdout).not.toContain(held)
+  expect((await runCommand(Groups, [logDir, ...NOW])).stdout).not.toContain(held)
 })
 
 it('a lag without a committed record is explained', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
-  const path = join(root, 'replication-offset-checkpoint')
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
+  const path = join(logDir, 'replication-offset-checkpoint')
   const checkpoint = readFileSync(path, 'utf8')
   const append = async (...flags: string[]): Promise<void> => {
-    const argv = [join(root, 'orders-none-0'), ...flags]
+    const argv = [join(logDir, 'orders-none-0'), ...flags]
     expect((await runCommand(Append, argv, { stdin: 'a\n' })).exitStatus).toBe(0)
   }
   const lagTo = async (logEnd: number): Promise<readonly unknown[]> => {
     writeFileSync(path, checkpoint.replace('orders-none 0 2000', `orders-none 0 ${logEnd}`))
-    const [group] = await groupsOf([root, '--group', 'billing-kip848', ...NOW])
+    const [group] = await groupsOf([logDir, '--group', 'billing-kip848', ...NOW])
     return [group?.lag, group?.offsets[0]?.problem]
   }
   await append('--transactional', '--producer-id', '7', '--abort')
   expect(await lagTo(2002)).toEqual([2, 'only-aborted'])
-  const { stdout } = await runCommand(Groups, [root, ...NOW])
+  const { stdout } = await runCommand(Groups, [logDir, ...NOW])
   expect(stdout).toContain('billing-kip848: 1 offset followed by aborted records alone')
   // The transaction is open at this high watermark.
   expect(await lagTo(2001)).toEqual([1, null])
@@ -197,21 +197,21 @@ it('a lag without a committed record is explained', async () => {
 })
 
 it('a lag of markers alone is explained', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
   const key = { group: 'billing', topic: 'payments', partition: 0 }
   const at = { offset: 2640n, leaderEpoch: 0, metadata: '' }
   const value = { ...at, commitTimestamp: 1795228480388n, expireTimestamp: -1n, topicId: '' }
-  await appendGroupRecords(root, [{ type: 'OffsetCommit', key, value }])
-  const [group] = await groupsOf([root, '--group', 'billing', ...NOW])
+  await appendGroupRecords(logDir, [{ type: 'OffsetCommit', key, value }])
+  const [group] = await groupsOf([logDir, '--group', 'billing', ...NOW])
   const [payments] = group?.offsets.slice(-1) ?? []
   expect(payments).toMatchObject({ offset: 2640, lag: 2, problem: 'only-markers' })
   // The cleaner keeps the header of a producer's last marker, without its record.
-  const path = join(root, 'payments-0/00000000000000002640.log')
+  const path = join(logDir, 'payments-0/00000000000000002640.log')
   const markers = readFileSync(path)
   const emptied = emptyBatch(batchAt(markers.subarray(78)))
   writeFileSync(path, Buffer.concat([markers.subarray(0, 78), emptied]))
-  expect(await groupsOf([root, '--group', 'billing', ...NOW])).toEqual([group])
+  expect(await groupsOf([logDir, '--group', 'billing', ...NOW])).toEqual([group])
 })
 
 it('the text shows how a share group comes to its lag', async () => {
@@ -227,14 +227,14 @@ it('what a broker will remove is named, in lines of 80 columns', async () => {
 })
 
 it('groups after damage are listed, too, and the exit status is 3', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
-  const path = join(root, '__consumer_offsets-0/00000000000000000000.log')
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
+  const path = join(logDir, '__consumer_offsets-0/00000000000000000000.log')
   const bytes = readFileSync(path)
   const position = bytes.indexOf('billing')
   bytes.write('X', position) // still a valid record
   writeFileSync(path, bytes)
-  const run = await runCommand(Groups, [root, '--json', ...NOW])
+  const run = await runCommand(Groups, [logDir, '--json', ...NOW])
   for (const group of ['billing', 'billing-kip848', 'txgroup']) {
     expect(run.stdout).toContain(`"groupId": "${group}"`)
   }
@@ -243,15 +243,15 @@ it('groups after damage are listed, too, and the exit status is 3', async () => 
 })
 
 it('partitions that are not in the directory, or without a commit, are named', async () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
-  rmSync(join(root, 'payments-0'), { recursive: true })
-  const run = await runCommand(Groups, [root, ...NOW], { columns: 200 })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
+  rmSync(join(logDir, 'payments-0'), { recursive: true })
+  const run = await runCommand(Groups, [logDir, ...NOW], { columns: 200 })
   expect(run.stdout).toContain('txgroup: 1 offset of partitions that are not in this directory')
-  for (const name of readdirSync(root)) {
-    if (name.startsWith('__consumer_offsets')) rmSync(join(root, name), { recursive: true })
+  for (const name of readdirSync(logDir)) {
+    if (name.startsWith('__consumer_offsets')) rmSync(join(logDir, name), { recursive: true })
   }
-  const none = await runCommand(Groups, [root, ...NOW])
+  const none = await runCommand(Groups, [logDir, ...NOW])
   expect(none.stdout).toBe('No groups.\n')
   expect(none.stderr).toContain('this directory has no partition of __consumer_offsets')
 })
@@ -282,15 +282,15 @@ it.each([
   ['--group', 'txgroup'],
   ['--topic', 'payments'],
 ])('%s fails for a damaged end of another log, but not for its lost offsets', async (...flag) => {
-  const root = join(temporaryFolder(), 'root')
-  cpSync(ROOT, root, { recursive: true })
-  const run = () => runCommand(Groups, [root, ...flag, ...NOW])
+  const logDir = join(temporaryDir(), 'root')
+  cpSync(ROOT, logDir, { recursive: true })
+  const run = () => runCommand(Groups, [logDir, ...flag, ...NOW])
   const { stdout } = await run()
-  const dir = join(root, 'keyed-0')
+  const dir = join(logDir, 'keyed-0')
   const log = join(dir, readdirSync(dir).findLast((name) => name.endsWith('.log')) ?? '')
   writeFileSync(log, readFileSync(log).fill(0xff))
   expect(await run()).toMatchObject({ stdout, exitStatus: 3 })
   writeFileSync(log, '')
   expect(await run()).toMatchObject({ stdout, exitStatus: 0 })
-  expect((await runCommand(Groups, [root, '--topic', 'keyed'])).exitStatus).toBe(3)
+  expect((await runCommand(Groups, [logDir, '--topic', 'keyed'])).exitStatus).toBe(3)
 })

@@ -13,14 +13,17 @@ it('serve refuses a directory of ZooKeeper without the status of damage', async 
 })
 
 it('a dry run of recover tells the indexes of a restarted broker from damaged ones', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const healthy = await runCommand(Recover, [root, '--dry-run'])
+  const logDir = copyFixture('broker-4.1.0')
+  const healthy = await runCommand(Recover, [logDir, '--dry-run'])
   expect(healthy.stdout).toContain('17 partitions: 10 recoverable, 7 healthy')
-  const { stdout } = await runCommand(Recover, [root, '--dry-run', '--verbose'])
+  const { stdout } = await runCommand(Recover, [logDir, '--dry-run', '--verbose'])
   expect(stdout).toContain('when it recovers a healthy log')
   expect(healthy.exitStatus).toBe(0)
-  writeFileSync(join(root, '__transaction_state-0/00000000000000000000.index'), Buffer.alloc(8, 1))
-  expect((await runCommand(Recover, [root, '--dry-run'])).exitStatus).toBe(3)
+  writeFileSync(
+    join(logDir, '__transaction_state-0/00000000000000000000.index'),
+    Buffer.alloc(8, 1),
+  )
+  expect((await runCommand(Recover, [logDir, '--dry-run'])).exitStatus).toBe(3)
 })
 
 it('a log of an old message format needs no leader-epoch-checkpoint', async () => {

@@ -4,7 +4,7 @@ import { expect, onTestFailed, test } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { History } from '../support/cluster-histories/history.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { part } from '../support/part.ts'
 import { callJson } from '../support/protocol/json-requests.ts'
 import { runLine } from '../support/readers.ts'
@@ -16,7 +16,7 @@ class HealthyHistory {
   readonly lines: string[] = []
   readonly #history: History
   readonly #random: () => number
-  readonly #mirrors = [temporaryFolder(), temporaryFolder()] as const
+  readonly #mirrors = [temporaryDir(), temporaryDir()] as const
   /** The log directories that steps have written; the last is the source of the next such step. */
   readonly #copies: string[] = []
   #policy = 'compact'
@@ -91,23 +91,24 @@ class HealthyHistory {
 
   async mirror(): Promise<void> {
     const at = this.below(2)
-    const root = this.#mirrors[at] ?? expect.unreachable()
+    const logDir = this.#mirrors[at] ?? expect.unreachable()
     const server = `--bootstrap-server=${this.#history.cluster.bootstrapServers.join()}`
-    await this.#run('mirror', root, server, '--once', `--keep=${at === 0 ? 0 : 'forever'}`)
-    await this.#check(root)
+    await this.#run('mirror', logDir, server, '--once', `--keep=${at === 0 ? 0 : 'forever'}`)
+    await this.#check(logDir)
   }
 
   async copy(): Promise<void> {
-    const root = temporaryFolder()
-    const copy = (from: string) => this.#run('copy', join(from, 'orders-0'), join(root, 'orders-0'))
+    const logDir = temporaryDir()
+    const copy = (from: string) =>
+      this.#run('copy', join(from, 'orders-0'), join(logDir, 'orders-0'))
     await this.#withSource(copy)
-    await this.#check(root)
+    await this.#check(logDir)
   }
 
   async adopt(): Promise<void> {
-    const root = join(temporaryFolder(), 'adopted')
-    await this.#withSource((from) => this.#run('adopt', from, '--topic=orders', '--into', root))
-    await this.#check(root)
+    const logDir = join(temporaryDir(), 'adopted')
+    await this.#withSource((from) => this.#run('adopt', from, '--topic=orders', '--into', logDir))
+    await this.#check(logDir)
   }
 
   async restore(): Promise<void> {
@@ -117,11 +118,11 @@ class HealthyHistory {
 
   async end(): Promise<void> {
     const { cluster } = this.#history
-    const roots = this.#replicas.map((id) => join(cluster.dir, `broker${id}`))
+    const logDirs = this.#replicas.map((id) => join(cluster.dir, `broker${id}`))
     await this.#history.end()
-    for (const root of [cluster.dir, ...roots]) await this.#check(root)
-    for (const root of roots.slice(1))
-      await this.#run('recover', root, '--topic=orders', '--from', cluster.dir, '--dry-run')
+    for (const logDir of [cluster.dir, ...logDirs]) await this.#check(logDir)
+    for (const logDir of logDirs.slice(1))
+      await this.#run('recover', logDir, '--topic=orders', '--from', cluster.dir, '--dry-run')
   }
 
   get #replicas(): number[] {
@@ -133,11 +134,11 @@ class HealthyHistory {
   }
 
   /** The source is the latest copy, or else the newest replica. */
-  async #withSource(work: (root: string) => Promise<void>): Promise<void> {
+  async #withSource(work: (logDir: string) => Promise<void>): Promise<void> {
     const last = this.#copies.at(-1)
     if (last !== undefined && this.below(3) > 0) return work(last)
-    const root = join(this.#history.cluster.dir, `broker${this.#replicas.at(-1)}`)
-    await this.#whileStopped(() => work(root))
+    const logDir = join(this.#history.cluster.dir, `broker${this.#replicas.at(-1)}`)
+    await this.#whileStopped(() => work(logDir))
   }
 
   async #whileStopped(work: () => Promise<void>): Promise<void> {
@@ -148,10 +149,10 @@ class HealthyHistory {
     for (const id of ids.toReversed()) await cluster.start(id)
   }
 
-  async #check(root: string): Promise<void> {
-    await this.#run('verify', root)
-    await this.#run('read', root, '--topic=orders', '--count')
-    this.#copies.push(root)
+  async #check(logDir: string): Promise<void> {
+    await this.#run('verify', logDir)
+    await this.#run('read', logDir, '--topic=orders', '--count')
+    this.#copies.push(logDir)
   }
 
   async #run(...words: string[]): Promise<void> {

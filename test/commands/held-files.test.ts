@@ -13,21 +13,21 @@ import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { readRecords } from '../../src/operations/index.ts'
 import { diskFileSystem, logFileName, storageIoError } from '../../src/storage/index.ts'
 import { FIRST_TIME, numberedBatch, writeNumberedLog } from '../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 
 const range = (to: number): number[] => Array.from({ length: to }, (_, n) => n)
 
 /** A directory of partitions in which each record has a segment. */
-function rootOf(names: readonly string[], count: number): string {
-  const root = join(temporaryFolder(), 'data')
+function logDirOf(names: readonly string[], count: number): string {
+  const logDir = join(temporaryDir(), 'data')
   const segments = range(count).map((at) => [{ at, times: [at] }])
-  for (const name of names) writeNumberedLog(join(root, name), segments)
-  return root
+  for (const name of names) writeNumberedLog(join(logDir, name), segments)
+  return logDir
 }
 
-const run = (words: string, root: string) =>
-  runLine(words.replaceAll(/ROOT\S*/g, (word) => shellQuoted(word.replace('ROOT', root))))
+const run = (words: string, logDir: string) =>
+  runLine(words.replaceAll(/ROOT\S*/g, (word) => shellQuoted(word.replace('ROOT', logDir))))
 
 /** Keeps the paths of the open files, and calls `onRead` before each read of one. */
 function watchedDisk({ limit = Infinity, onRead = (_: string): void => {} } = {}) {
@@ -67,9 +67,9 @@ function removeSegments(dir: string, below: number): void {
 }
 
 describe('a topic that is deleted during its first partition', () => {
-  const deleting = (root: string) =>
-    atSegment(join(root, 't-0'), 1, () => {
-      for (const name of ['t-0', 't-1']) rmSync(join(root, name), { recursive: true })
+  const deleting = (logDir: string) =>
+    atSegment(join(logDir, 't-0'), 1, () => {
+      for (const name of ['t-0', 't-1']) rmSync(join(logDir, name), { recursive: true })
     })
 
   it.each([
@@ -83,12 +83,12 @@ describe('a topic that is deleted during its first partition', () => {
     'stats ROOT --json',
     'diff ROOT ROOT --json',
   ])('is whole in "%s"', async (words) => {
-    const root = rootOf(['t-0', 't-1'], 4)
-    const whole = await run(words, root)
-    rmSync(`${root}.copy`, { recursive: true, force: true })
+    const logDir = logDirOf(['t-0', 't-1'], 4)
+    const whole = await run(words, logDir)
+    rmSync(`${logDir}.copy`, { recursive: true, force: true })
     expect(whole.stdout).toMatch(/t-1|"partition": ?1/)
     let isArmed = false
-    const onRead = deleting(root)
+    const onRead = deleting(logDir)
     // The first reads find the start, before the topic is begun.
     const { files } = watchedDisk({
       onRead: (path) => {
@@ -96,8 +96,8 @@ describe('a topic that is deleted during its first partition', () => {
         if (isArmed) onRead(path)
       },
     })
-    const { exitStatus, stdout, stderr } = await run(words, root)
-    expect(readdirSync(root)).toEqual([])
+    const { exitStatus, stdout, stderr } = await run(words, logDir)
+    expect(readdirSync(logDir)).toEqual([])
     expect([exitStatus, stdout], stderr).toEqual([0, whole.stdout])
     expect(files.size).toBe(0)
   })
@@ -110,25 +110,25 @@ describe('a topic that is deleted during its first partition', () => {
     'copy ROOT ROOT.copy',
     'stats ROOT',
   ])('fails "%s" without descriptors for its files', async (words) => {
-    const root = rootOf(['t-0', 't-1'], 4)
-    watchedDisk({ limit: 8, onRead: deleting(root) })
-    const { exitStatus, stderr } = await run(words, root)
+    const logDir = logDirOf(['t-0', 't-1'], 4)
+    watchedDisk({ limit: 8, onRead: deleting(logDir) })
+    const { exitStatus, stderr } = await run(words, logDir)
     expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/t-\d was deleted/)])
   })
 })
 
 describe('an import that begins during a read', () => {
   /** Leaves the list of a killed import into one partition. */
-  function listImport(root: string, name: string): void {
-    const folder = join(root, 'kafkats-unfinished', 'append.1')
+  function listImport(logDir: string, name: string): void {
+    const dir = join(logDir, 'kafkats-unfinished', 'append.1')
     const end = { segment: '0', bytes: 0, endOffset: '0' }
     const lines = [{ command: 'import rows.csv' }, { [name]: end }].map((it) => JSON.stringify(it))
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(join(folder, 'partitions.ndjson'), `${lines.join('\n')}\n`)
+    mkdirSync(dir, { recursive: true })
+    writeFileSync(join(dir, 'partitions.ndjson'), `${lines.join('\n')}\n`)
   }
 
-  function importInto(root: string, name: string, during: string): void {
-    watchedDisk({ onRead: atSegment(join(root, during), 1, () => listImport(root, name)) })
+  function importInto(logDir: string, name: string, during: string): void {
+    watchedDisk({ onRead: atSegment(join(logDir, during), 1, () => listImport(logDir, name)) })
   }
 
   it.each([
@@ -140,9 +140,9 @@ describe('an import that begins during a read', () => {
     ['redact ROOT --output ROOT.copy', ['a-1', 't-0']],
   ])('fails "%s" if the end of its partition is still to be found', async (words, names) => {
     for (const name of names) {
-      const root = rootOf(['a-0', 'a-1', 't-0'], 4)
-      importInto(root, name, 'a-0')
-      const { exitStatus, stderr } = await run(words, root)
+      const logDir = logDirOf(['a-0', 'a-1', 't-0'], 4)
+      importInto(logDir, name, 'a-0')
+      const { exitStatus, stderr } = await run(words, logDir)
       expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`${name} is unfinished`)])
       vi.restoreAllMocks()
     }
@@ -152,25 +152,28 @@ describe('an import that begins during a read', () => {
     'adds nothing to "%s" once its topic is begun, whether or not it ends',
     async (words) => {
       for (const ends of [true, false]) {
-        const root = rootOf(['a-0', 'a-1'], 4)
-        const { stdout } = await run(words, root)
+        const logDir = logDirOf(['a-0', 'a-1'], 4)
+        const { stdout } = await run(words, logDir)
         const append = (): void => {
           for (const name of ['a-0', 'a-1'])
-            appendFileSync(join(root, name, logFileName(3n)), numberedBatch({ at: 4, times: [4] }))
-          if (!ends) listImport(root, 'a-1')
+            appendFileSync(
+              join(logDir, name, logFileName(3n)),
+              numberedBatch({ at: 4, times: [4] }),
+            )
+          if (!ends) listImport(logDir, 'a-1')
         }
-        watchedDisk({ onRead: atSegment(join(root, 'a-0'), 1, append) })
-        expect(await run(words, root)).toMatchObject({ exitStatus: 0, stdout })
+        watchedDisk({ onRead: atSegment(join(logDir, 'a-0'), 1, append) })
+        expect(await run(words, logDir)).toMatchObject({ exitStatus: 0, stdout })
         vi.restoreAllMocks()
-        if (ends) expect((await run(words, root)).stdout).not.toBe(stdout)
+        if (ends) expect((await run(words, logDir)).stdout).not.toBe(stdout)
       }
     },
   )
 
   it('makes readRecords() reject', async () => {
-    const root = rootOf(['a-0', 't-0'], 4)
-    importInto(root, 't-0', 'a-0')
-    await expect(Array.fromAsync(readRecords(root))).rejects.toThrow('is unfinished')
+    const logDir = logDirOf(['a-0', 't-0'], 4)
+    importInto(logDir, 't-0', 'a-0')
+    await expect(Array.fromAsync(readRecords(logDir))).rejects.toThrow('is unfinished')
   })
 
   it.each([
@@ -178,20 +181,20 @@ describe('an import that begins during a read', () => {
     ['read ROOT --count', 'a-0', 't-0'],
     ['read ROOT --latest-per-key --count', 't-0', 't-0'],
   ])('leaves "%s" whole if it writes to %s while %s is read', async (words, name, during) => {
-    const root = rootOf(['a-0', 't-0'], 4)
-    const { stdout } = await run(words, root)
-    importInto(root, name, during)
-    expect(await run(words, root)).toMatchObject({ exitStatus: 0, stdout })
-    expect(readdirSync(root)).toContain('kafkats-unfinished')
+    const logDir = logDirOf(['a-0', 't-0'], 4)
+    const { stdout } = await run(words, logDir)
+    importInto(logDir, name, during)
+    expect(await run(words, logDir)).toMatchObject({ exitStatus: 0, stdout })
+    expect(readdirSync(logDir)).toContain('kafkats-unfinished')
   })
 })
 
 it('a topic that is deleted before it is begun is no fault', async () => {
-  const root = rootOf(['a-0', 't-0', 't-1'], 2)
+  const logDir = logDirOf(['a-0', 't-0', 't-1'], 2)
   const remove = () =>
-    ['t-0', 't-1'].forEach((name) => rmSync(join(root, name), { recursive: true }))
-  watchedDisk({ onRead: atSegment(join(root, 'a-0'), 0, remove) })
-  expect(await run('read ROOT --count', root)).toMatchObject({ exitStatus: 0, stdout: '2\n' })
+    ['t-0', 't-1'].forEach((name) => rmSync(join(logDir, name), { recursive: true }))
+  watchedDisk({ onRead: atSegment(join(logDir, 'a-0'), 0, remove) })
+  expect(await run('read ROOT --count', logDir)).toMatchObject({ exitStatus: 0, stdout: '2\n' })
 })
 
 it.each([
@@ -202,26 +205,26 @@ it.each([
   ['stream ROOT/t-0 --offset 17 --to -', 18, [17, 18, 19]],
   ['read ROOT/t-0 --follow -n 6', 5, [5]],
 ])('"%s" holds only the segments that it needs', async (words, base, expected) => {
-  const root = rootOf(['t-0'], 20)
+  const logDir = logDirOf(['t-0'], 20)
   let held: number[] = []
-  const path = join(root, 't-0', logFileName(BigInt(base)))
+  const path = join(logDir, 't-0', logFileName(BigInt(base)))
   const { openLogs } = watchedDisk({
     onRead: (each) => void (each === path && (held = openLogs())),
   })
-  expect((await run(words, root)).exitStatus).toBe(0)
+  expect((await run(words, logDir)).exitStatus).toBe(0)
   expect(held).toEqual(expected)
 })
 
 it.each(['--offset 10', `--timestamp ${FIRST_TIME + 10}`, '--last 10'])(
   'a table from %s is whole if the segments before it go too',
   async (flags) => {
-    const root = rootOf(['t-0'], 20)
-    const dir = join(root, 't-0')
+    const logDir = logDirOf(['t-0'], 20)
+    const dir = join(logDir, 't-0')
     const remove = atSegment(dir, 15, () => removeSegments(dir, 19))
     const { openLogs } = watchedDisk({ onRead: (path) => openLogs().length > 10 && remove(path) })
     const { exitStatus, stdout, stderr } = await run(
       `read ROOT --latest-per-key ${flags} --count`,
-      root,
+      logDir,
     )
     expect(readdirSync(dir)).not.toContain(logFileName(0n))
     expect([exitStatus, stdout, stderr]).toEqual([0, '10\n', ''])
@@ -230,20 +233,20 @@ it.each(['--offset 10', `--timestamp ${FIRST_TIME + 10}`, '--last 10'])(
 
 describe('without descriptors for its files', () => {
   it('a merge takes back those that are held', async () => {
-    const root = rootOf(
+    const logDir = logDirOf(
       range(6).map((n) => `t-${n}`),
       3,
     )
     watchedDisk({ limit: 14 })
-    const { exitStatus, stdout } = await run('read ROOT --merge time --json', root)
+    const { exitStatus, stdout } = await run('read ROOT --merge time --json', logDir)
     expect([exitStatus, stdout.match(/"v\d"/g)?.length]).toEqual([0, 18])
   })
 
   it.each(['read ROOT/t-0', 'export ROOT/t-0', 'dump ROOT/t-0', 'stream ROOT/t-0 --to -'])(
     '"%s" fails if retention overtakes it',
     async (words) => {
-      const root = rootOf(['t-0'], 12)
-      const dir = join(root, 't-0')
+      const logDir = logDirOf(['t-0'], 12)
+      const dir = join(logDir, 't-0')
       let readCount = words.startsWith('stream') ? -1 : 0
       const remove = atSegment(dir, 1, () => removeSegments(dir, 6))
       // A stream reads the end of each segment while it plans, and the last one after all others.
@@ -252,7 +255,7 @@ describe('without descriptors for its files', () => {
         if (readCount >= 0) remove(path)
       }
       watchedDisk({ limit: 8, onRead })
-      const { exitStatus, stderr } = await run(words, root)
+      const { exitStatus, stderr } = await run(words, logDir)
       expect([exitStatus, stderr]).toEqual([
         1,
         expect.stringMatching(/(before|while) \w+ w\w+ (read|sent)/),
@@ -262,21 +265,21 @@ describe('without descriptors for its files', () => {
 })
 
 it('readRecords() keeps its records while it pauses, and its files no longer than its loop', async () => {
-  const root = rootOf(['t-0'], 6)
+  const logDir = logDirOf(['t-0'], 6)
   const { files } = watchedDisk()
   const offsets: number[] = []
-  for await (const { offset } of readRecords(root)) {
-    if (offset === 0n) renameSync(join(root, 't-0'), `${root}.deleted`)
+  for await (const { offset } of readRecords(logDir)) {
+    if (offset === 0n) renameSync(join(logDir, 't-0'), `${logDir}.deleted`)
     if (offsets.push(Number(offset)) === 5) break
   }
   expect([offsets, files.size]).toEqual([range(5), 0])
 })
 
 it('a preallocated segment that is trimmed meanwhile has lost nothing', async () => {
-  const root = rootOf(['t-0'], 3)
-  const [dir, name] = [join(root, 't-0'), logFileName(2n)]
+  const logDir = logDirOf(['t-0'], 3)
+  const [dir, name] = [join(logDir, 't-0'), logFileName(2n)]
   const size = diskFileSystem.stat(join(dir, name))?.size
   truncateSync(join(dir, name), 4096)
   watchedDisk({ onRead: atSegment(dir, 1, () => truncateSync(join(dir, name), size)) })
-  expect(await run('read ROOT --count', root)).toMatchObject({ exitStatus: 0, stdout: '3\n' })
+  expect(await run('read ROOT --count', logDir)).toMatchObject({ exitStatus: 0, stdout: '3\n' })
 })

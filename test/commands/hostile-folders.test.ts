@@ -5,7 +5,7 @@ import { lookingLines } from '../support/command-lines.ts'
 import { HOSTILE, makeHostile } from '../support/folders/hostile.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 type CommandClass = abstract new (...args: never[]) => Command
 
@@ -34,7 +34,7 @@ describe.each(Object.entries(HOSTILE))('%s', (name, make) => {
   }
 
   it('ends every command with an answer or an error that was raised on purpose', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     makeHostile(dir, make())
     for (const [id = '', ...argv] of lookingLines(dir, join(FIXTURES, 'broker-4.1.0/keyed-0'))) {
       const { output, exitStatus } = await runCommand(await commandOf(id), argv)

@@ -8,7 +8,7 @@ import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 import { servedRegistry } from '../support/server/registry.ts'
@@ -20,7 +20,7 @@ const SCHEMAS = [
   ['json-schema', { type: 'object', properties: { id: { type: 'integer' } } }],
 ] as const
 
-const newPath = (name: string): string => join(temporaryFolder(), name)
+const newPath = (name: string): string => join(temporaryDir(), name)
 const rowsOf = (dir: string, ...flags: string[]): Promise<string> =>
   succeeds(Read, dir, '--template=%k=%s ', ...flags)
 

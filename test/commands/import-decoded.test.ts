@@ -4,12 +4,12 @@ import { describe, expect, test } from 'vitest'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
 
-const newPath = (name: string): string => join(temporaryFolder(), name)
+const newPath = (name: string): string => join(temporaryDir(), name)
 const FIVE = '0000000000000005'
 const hexOf = (text: string): string => Buffer.from(text).toString('hex')
 const recordsOf = (dir: string): Promise<string> =>

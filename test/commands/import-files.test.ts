@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** Writes the files, and imports the `named` ones or their directory. */
@@ -15,12 +15,12 @@ async function imported(
   files: Readonly<Record<string, string | Uint8Array>>,
   { named = ['.'], flags = [] }: { readonly named?: string[]; readonly flags?: string[] } = {},
 ): Promise<{ readonly values: string[]; readonly stderr: string }> {
-  const table = temporaryFolder()
+  const table = temporaryDir()
   for (const [name, contents] of Object.entries(files)) {
     mkdirSync(dirname(join(table, name)), { recursive: true })
     writeFileSync(join(table, name), contents)
   }
-  const dir = join(temporaryFolder(), 'new-0')
+  const dir = join(temporaryDir(), 'new-0')
   const { stderr } = await runCommand(Import, [
     dir,
     ...named.map((name) => join(table, name)),

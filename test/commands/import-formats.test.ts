@@ -7,7 +7,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { MAX_JSON_DEPTH } from '../../src/formats/input/limits.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const NOW = 1_800_000_000_000
@@ -19,7 +19,7 @@ async function written(
   argv: readonly string[],
   stdin: string | Buffer = '',
 ): Promise<{ readonly records: unknown[][]; readonly stderr: string }> {
-  const dir = join(temporaryFolder(), 'new-0')
+  const dir = join(temporaryDir(), 'new-0')
   const { stderr } = await runCommand(command, [dir, ...argv, '--now', String(NOW)], { stdin })
   const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson'])
   const lines = stdout.split('\n').filter((line) => line !== '')
@@ -100,7 +100,7 @@ describe('Parquet', () => {
   )
 
   test('is recognised without its name, and may have a map of headers and encoded text', async () => {
-    const file = join(temporaryFolder(), 'part-00000')
+    const file = join(temporaryDir(), 'part-00000')
     copyFileSync(parquet('pyarrow-records'), file)
     const headers = [
       ['a', '1'],
@@ -239,7 +239,7 @@ describe('what other tools print', () => {
     'offset:\0\0\0\t\tk\tv',
     'error:a\tb\tk\t{"id":1}',
   ])('kafka-console-consumer: the header in %j refuses the whole file', async (record) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const stdin = `CreateTime:5\ta:1\tk\tv\nCreateTime:6\t${record}\n`
     const { exitStatus, stderr } = await runCommand(Import, [dir], { stdin })
     expect(stderr).toContain('line 2: a header or the key seems to hold')
@@ -335,7 +335,7 @@ describe('lines', () => {
 
   test('of no file are appended if a later one lacks the separator', async () => {
     const files = ['a:1\n', 'b\t2\n'].map((text, index) => {
-      const path = join(temporaryFolder(), `${index}.txt`)
+      const path = join(temporaryDir(), `${index}.txt`)
       writeFileSync(path, text)
       return path
     })
@@ -357,14 +357,7 @@ describe('lines', () => {
 
 describe('import --dry-run', () => {
   test('shows what was decided, and the first records', async () => {
-    const argv = [
-      join(temporaryFolder(), 'a-0'),
-      '--format',
-      'csv',
-      '--key-column',
-      'id',
-      '--dry-run',
-    ]
+    const argv = [join(temporaryDir(), 'a-0'), '--format', 'csv', '--key-column', 'id', '--dry-run']
     const stdin = 'id;name\n\x1b7;Ada\n;Bob\n9;Cy\n10;Di\n'
     expect((await runCommand(Import, argv, { stdin })).stderr).toMatchInlineSnapshot(`
       "format     csv
@@ -400,7 +393,7 @@ describe('import --dry-run', () => {
     ['a-0.0123-delete', [], 'value\n1\n'],
     ['data', ['--topic', 'a/b'], 'value\n1\n'],
   ])('refuses what the import refuses: %s %j', async (name, flags, stdin) => {
-    const base = temporaryFolder()
+    const base = temporaryDir()
     const argv = [join(base, name), '--format', 'csv', '--now', String(NOW), ...flags]
     const dry = await runCommand(Import, [...argv, '--dry-run'], { stdin })
     expect(readdirSync(base)).toEqual([])
@@ -410,19 +403,19 @@ describe('import --dry-run', () => {
   })
 
   test('changes nothing in a log directory, although segments would roll', async () => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const contents = (): unknown =>
-      readdirSync(root, { recursive: true, withFileTypes: true }).map((entry) => [
+      readdirSync(logDir, { recursive: true, withFileTypes: true }).map((entry) => [
         entry.name,
         entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).toString('base64'),
       ])
     const before = contents()
-    const file = join(temporaryFolder(), 'rows.csv')
+    const file = join(temporaryDir(), 'rows.csv')
     writeFileSync(file, `value\n${`${'x'.repeat(1000)}\n`.repeat(5000)}`)
-    const empty = temporaryFolder()
+    const empty = temporaryDir()
     for (const target of [
-      [join(root, 'keyed-0')],
-      [root, '--topic', 'keyed'],
+      [join(logDir, 'keyed-0')],
+      [logDir, '--topic', 'keyed'],
       [empty, '--topic', 'fresh', '--partitions', '2'],
     ]) {
       const config = ['--config', 'segment.bytes=1048576', '--config', 'cleanup.policy=delete']

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const FRAMES = join(FIXTURES, 'frames')
@@ -21,7 +21,7 @@ interface Imported {
 async function imported(name: string): Promise<Imported[]> {
   const path = join(FRAMES, name)
   const read = async (argv: readonly string[], stdin?: Buffer): Promise<string> => {
-    const dir = join(temporaryFolder(), 'new-0')
+    const dir = join(temporaryDir(), 'new-0')
     const run = await runCommand(
       Import,
       [dir, ...argv, '--now', '1800000000000'],

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
 const NOW = 1_800_000_000_000
@@ -18,7 +18,7 @@ const READING = 'timestamp,sensor,value,unit\n2026-01-01,a,5,C\n'
 const times = (time: string): string => `value,timestamp\na,${time}\n`
 
 function fileOf(name: string, text: string | Buffer): string {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, text)
   return path
 }
@@ -26,7 +26,7 @@ function fileOf(name: string, text: string | Buffer): string {
 /** The hint of a refusal that has appended nothing, or each record as `KEY=VALUE@TIME`, without a null key and the present time. */
 async function outcomeOf(line: readonly string[], stdin = ''): Promise<string | string[]> {
   const [name, ...argv] = line as [keyof typeof COMMANDS, ...string[]]
-  const dir = join(temporaryFolder(), 'new-0')
+  const dir = join(temporaryDir(), 'new-0')
   const run = await runCommand(COMMANDS[name], [dir, ...argv, '--now', String(NOW)], { stdin })
   const { stdout } = await runCommand(Read, [dir, '--template', '%k=%s@%T\\n'])
   const records = stdout

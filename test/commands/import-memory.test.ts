@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { MAX_ROW_BYTES } from '../../src/formats/input/limits.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { readText } from '../support/input.ts'
 import { runBin } from '../support/run-bin.ts'
 import { part } from '../support/part.ts'
@@ -20,7 +20,7 @@ const FILES = {
 }
 
 test.each(Object.entries(FILES))('%s is imported under a heap of 80 MB', async (name, contents) => {
-  const cwd = temporaryFolder()
+  const cwd = temporaryDir()
   writeFileSync(join(cwd, name), contents())
   const env = { NODE_OPTIONS: '--max-old-space-size=80' }
   const run = await runBin(['import', join(cwd, 'new-0'), join(cwd, name)], { env })

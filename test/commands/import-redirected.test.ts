@@ -4,7 +4,7 @@ import { closeSync, openSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { BIN } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -12,7 +12,7 @@ import { served } from '../support/server/served.ts'
 
 /** The exit status of `import < FILE`, after another program has read `skipped` of that file. */
 async function importRedirected(argv: string[], text: string, skipped = ''): Promise<unknown> {
-  const path = join(temporaryFolder(), 'rows')
+  const path = join(temporaryDir(), 'rows')
   writeFileSync(path, skipped + text)
   const fd = openSync(path, 'r')
   readSync(fd, Buffer.alloc(skipped.length))

@@ -7,7 +7,7 @@ import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import Verify from '../../src/commands/verify.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -35,7 +35,7 @@ const BAD_ROWS = [
 ]
 
 function fileOf(text: string): string {
-  const path = join(temporaryFolder(), 'rows.ndjson')
+  const path = join(temporaryDir(), 'rows.ndjson')
   writeFileSync(path, text)
   return path
 }
@@ -60,17 +60,17 @@ describe.each(BAD_ROWS)('a late row that %s', (_, good, bad) => {
     ['a used topic that grows', 'used', ['--topic', 't', '--partitions', '3']],
   ])('leaves %s as it was', async (_, name, flags) => {
     skipUnlessTaken(2)
-    const root = temporaryFolder()
-    await succeeds(Append, join(root, 'used', 't-0'), '--key', 'k', '--value', 'old')
-    const before = contentsOf(root)
+    const logDir = temporaryDir()
+    await succeeds(Append, join(logDir, 'used', 't-0'), '--key', 'k', '--value', 'old')
+    const before = contentsOf(logDir)
     const files = [fileOf(good), fileOf(good + bad)]
-    const run = await runCommand(Import, [join(root, name), ...files, ...flags, ...configs])
+    const run = await runCommand(Import, [join(logDir, name), ...files, ...flags, ...configs])
     expect(run).toMatchObject({
       exitStatus: 1,
       stderr: expect.stringMatching(/line [56]\d\d\b/) as string,
     })
     expect(run.stdout).not.toMatch(/[1-9]\d* records/)
-    expect(contentsOf(root)).toEqual(before)
+    expect(contentsOf(logDir)).toEqual(before)
   })
 
   test('keeps the whole file from a cluster', async () => {
@@ -86,14 +86,14 @@ describe.each(BAD_ROWS)('a late row that %s', (_, good, bad) => {
 
 test("a bad row leaves the partitions of a broker's directory as they were", async () => {
   const broker = await served({ topics: { t: { partitions: 2 } } })
-  const { root } = broker.logs
+  const { root: logDir } = broker.logs
   await succeeds(Import, fileOf(GOOD), '-b', addressOf(broker), '--topic', 't')
   await broker.close()
-  const before = contentsOf(root)
-  const argv = [root, fileOf(`${GOOD}{]\n`), '--topic', 't', '--config', 'segment.bytes=50000']
+  const before = contentsOf(logDir)
+  const argv = [logDir, fileOf(`${GOOD}{]\n`), '--topic', 't', '--config', 'segment.bytes=50000']
   expect((await runCommand(Import, argv)).exitStatus).toBe(1)
-  expect(contentsOf(root)).toEqual(before)
-  await succeeds(Verify, root, '--fail-on', 'warning')
+  expect(contentsOf(logDir)).toEqual(before)
+  await succeeds(Verify, logDir, '--fail-on', 'warning')
 })
 
 test('a record that fits only compressed does not hide a smaller one that does not fit', async () => {
@@ -104,13 +104,13 @@ test('a record that fits only compressed does not hide a smaller one that does n
 })
 
 test('the rows of a pipe stay', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   expect((await runCommand(Import, [dir], { stdin: `${GOOD}{]\n` })).exitStatus).toBe(1)
   expect(await succeeds(Read, dir, '--count')).toBe('600\n')
 })
 
 test('copy --topic adds nothing to a used topic that refuses a late record', async () => {
-  const [from, used] = [temporaryFolder(), temporaryFolder()]
+  const [from, used] = [temporaryDir(), temporaryDir()]
   await succeeds(Import, join(from, 't-0'), fileOf(GOOD + lineOf({ key: null })))
   const cluster = ['-b', addressOf(await served({ topics: { t: { config: LIMITS } } }))]
   for (const to of [[used], cluster].map((place) => [...place, '--topic', 't'])) {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const TABLE = ['id,name,amount', '1,Ada,12.5', '2,"Bo, jr.",3']
@@ -12,7 +12,7 @@ const SHOWN = '{"id":"1","name":"Ada","amount":"12.5"}\n{"id":"2","name":"Bo, jr
 async function importOf(
   stdin: string | Buffer,
 ): Promise<{ readonly stderr: string; readonly values: string }> {
-  const dir = join(temporaryFolder(), 'table-0')
+  const dir = join(temporaryDir(), 'table-0')
   const { stderr, exitStatus } = await runCommand(Import, [dir], { stdin })
   if (exitStatus !== 0) return { stderr, values: '' }
   const { stdout } = await runCommand(Read, [dir, '--template', '%s\\n'])
@@ -82,7 +82,7 @@ test.each([
   ['append', Append, ['--input', 'ndjson']],
 ] as const)('%s refuses times in seconds', async (_, command, flags) => {
   const stdin = '{"value":"a","timestamp":1767607200}\n{"value":"b","timestamp":1767607201}\n'
-  const dir = join(temporaryFolder(), 'times-0')
+  const dir = join(temporaryDir(), 'times-0')
   const { stderr, exitStatus } = await runCommand(command, [dir, ...flags], { stdin })
   expect(exitStatus).toBe(1)
   expect(stderr).toContain('line 1: timestamp 1767607200 looks like seconds')

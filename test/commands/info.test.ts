@@ -8,7 +8,7 @@ import type { CheckedInfo, PathInfo } from '../../src/operations/summary/info.ts
 import { parseJsonExact } from '../../src/render/json.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -56,13 +56,13 @@ it.each([
 })
 
 it('files of every kind', async () => {
-  const folder = join(ROOT, 'payments-0')
-  const log = await infoOf(join(folder, '00000000000000000000.log'))
+  const dir = join(ROOT, 'payments-0')
+  const log = await infoOf(join(dir, '00000000000000000000.log'))
   expect(log.facts).toMatchObject({ fileKind: 'log', records: 20, codecs: ['none', 'lz4'] })
-  const index = await infoOf(join(folder, '00000000000000000020.index'))
+  const index = await infoOf(join(dir, '00000000000000000020.index'))
   expect(index.facts).toMatchObject({ fileKind: 'offset-index', entries: 20 })
   expect((await infoOf(join(ROOT, 'meta.properties'))).facts).toMatchObject({ entries: 4 })
-  const other = join(temporaryFolder(), 'notes.txt')
+  const other = join(temporaryDir(), 'notes.txt')
   writeFileSync(other, '')
   expect((await runCommand(Info, [other])).exitStatus).toBe(1)
 })
@@ -80,7 +80,7 @@ it('transactional ids are those of the coordinator', async () => {
 })
 
 it("only the text quotes the next commands for the user's shell", async () => {
-  const dir = join(temporaryFolder(), 'a b', 'keyed-0')
+  const dir = join(temporaryDir(), 'a b', 'keyed-0')
   cpSync(join(ROOT, 'keyed-0'), dir, { recursive: true })
   const { next } = await infoOf(dir)
   vi.stubEnv('SHELL', 'pwsh')
@@ -91,9 +91,9 @@ it("only the text quotes the next commands for the user's shell", async () => {
 })
 
 it('calls nothing wrong in an intact log whose writer has not closed it', async () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, '.kafka_cleanshutdown'))
-  const copy = join(root, 'payments-0')
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
+  const copy = join(logDir, 'payments-0')
   expect((await infoOf(copy)).problems[0]).toContain('its writer did not close it')
   const { output } = await runCommand(Info, [copy])
   expect(output).toMatch(/verdict +Intact\n\nTake care\n {2}Its writer did not close it/)

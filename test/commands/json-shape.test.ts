@@ -12,7 +12,7 @@ import Stats from '../../src/commands/stats.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 type CommandClass = abstract new (...args: never[]) => Command
 
@@ -28,13 +28,13 @@ const COMMANDS: readonly [name: string, command: CommandClass, flag?: string][] 
 ]
 
 /** A log directory with copies of these partitions. */
-function rootWith(...names: readonly string[]): string {
-  const root = join(temporaryFolder(), 'root')
-  mkdirSync(root)
+function logDirWith(...names: readonly string[]): string {
+  const logDir = join(temporaryDir(), 'root')
+  mkdirSync(logDir)
   for (const name of names) {
-    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name), { recursive: true })
   }
-  return root
+  return logDir
 }
 
 test.each(COMMANDS)(
@@ -50,8 +50,8 @@ test.each(COMMANDS)(
             partition: expect.stringContaining(name) as string,
           }) as unknown,
       )
-    const one = rootWith('keyed-0')
-    const two = rootWith(...names)
+    const one = logDirWith('keyed-0')
+    const two = logDirWith(...names)
     expect(await json(one)).toEqual(named(1))
     expect(await json(two)).toEqual(named(2))
     expect(await json(join(two, 'keyed-0'), join(two, 'payments-0'))).toEqual(named(2))

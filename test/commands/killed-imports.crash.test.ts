@@ -7,8 +7,8 @@ import { startBroker } from '../../src/server/index.ts'
 import { diskFileSystem, Log, LogManager, storageIoError } from '../../src/storage/index.ts'
 import { commandClasses } from '../support/command-classes.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { watchDisk } from '../support/folders/watched-disk.ts'
 import { logsOf, nth, storedBatches } from '../support/folders/written-replicas.ts'
 import { isTaken } from '../support/part.ts'
@@ -19,7 +19,7 @@ const SMALL = '--config segment.index.bytes=1024'
 const ROLLING = `${SMALL} --config segment.bytes=400 --batch-size 150`
 const HOLDER = 'kafkats-unfinished'
 
-const INPUTS = temporaryFolder()
+const INPUTS = temporaryDir()
 const rows = Array.from({ length: 40 }, (_, n) => `k${n},row-${n}\n`).join('')
 for (const name of ['rows.csv', 'other.csv'])
   writeFileSync(join(INPUTS, name), `key,value\n${rows}`)
@@ -49,7 +49,7 @@ await succeed(
 )
 
 function copyOf(dir: string): string {
-  const copy = temporaryFolder()
+  const copy = temporaryDir()
   cpSync(dir, copy, { recursive: true })
   return copy
 }
@@ -103,7 +103,7 @@ await succeed(INPUTS, `import @/torn/keyed-1 IN/rows.csv ${SMALL} --batch-size 1
 writeFileSync(nth(logsOf(join(INPUTS, 'torn/keyed-1')), 0), Buffer.alloc(5), { flag: 'a' })
 
 async function prepared(before: readonly string[]): Promise<string> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await succeed(dir, ...before)
   return dir
 }
@@ -122,7 +122,7 @@ async function killed(
     (operation) => {
       if (isRunning && isWanted(operation, ++count)) states.push([operation, copyOf(dir)])
     },
-    { withFolders: true },
+    { withDirs: true },
   )
   await succeed(dir, line)
   isRunning = false
@@ -183,8 +183,8 @@ describe.each(['import into a used topic', 'import into a log directory'])(
   (name) => {
     it('is refused by every other reader and writer, which changes nothing', async () => {
       const { dir } = await halfImport(name)
-      const [root, partition] = [join(dir, 'data'), join(dir, 'data/t-1')]
-      const before = folderState(root)
+      const [logDir, partition] = [join(dir, 'data'), join(dir, 'data/t-1')]
+      const before = dirState(logDir)
       for (const line of [
         'read @/data/t-1',
         'read @/data/t-1/00000000000000000000.log',
@@ -213,10 +213,10 @@ describe.each(['import into a used topic', 'import into a log directory'])(
       }
       expect(() => Log.open(partition)).toThrow('is unfinished')
       expect(() => Log.open(partition, { readOnly: true })).toThrow('is unfinished')
-      expect(() => LogManager.open(root, { configOf: () => ({}) })).toThrow('is unfinished')
+      expect(() => LogManager.open(logDir, { configOf: () => ({}) })).toThrow('is unfinished')
       await expect(openLog(partition)).rejects.toThrow('is unfinished')
-      await expect(startBroker({ dir: root, port: 0 })).rejects.toThrow('is unfinished')
-      expect(folderState(root)).toEqual(before)
+      await expect(startBroker({ dir: logDir, port: 0 })).rejects.toThrow('is unfinished')
+      expect(dirState(logDir)).toEqual(before)
     })
 
     it.each([
@@ -234,7 +234,7 @@ describe.each(['import into a used topic', 'import into a log directory'])(
       renameSync(join(dir, 'data', HOLDER), join(dir, 'away'))
       await succeed(dir, `append @/data/t-1 --value foreign --accept-loss ${SMALL}`)
       renameSync(join(dir, 'away'), join(dir, 'data', HOLDER))
-      const before = ['t-0', 't-1'].map((each) => folderState(join(dir, 'data', each)))
+      const before = ['t-0', 't-1'].map((each) => dirState(join(dir, 'data', each)))
       for (const each of [line, 'recover @/data --take-back']) {
         const { exitStatus, stderr } = await run(dir, each)
         expect([exitStatus, stderr], each).toEqual([
@@ -242,7 +242,7 @@ describe.each(['import into a used topic', 'import into a log directory'])(
           expect.stringMatching(/t-1\s+has\s+changed/),
         ])
       }
-      expect(['t-0', 't-1'].map((each) => folderState(join(dir, 'data', each)))).toEqual(before)
+      expect(['t-0', 't-1'].map((each) => dirState(join(dir, 'data', each)))).toEqual(before)
     })
 
     it('can be killed again while it is repeated', { timeout: 600_000 }, async () => {
@@ -295,7 +295,7 @@ describe.each([
         () => {
           if (count++ === n) throw storageIoError('write to', dir, { code: 'EIO' })
         },
-        { withFolders: true },
+        { withDirs: true },
       )
       const { exitStatus, output } = await run(dir, line)
       const found = await recordsIn(dir)

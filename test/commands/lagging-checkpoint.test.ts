@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
-import { partOfRoot } from '../support/folders/part-of-root.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfLogDir } from '../support/folders/part-of-root.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LOG_END = 2642
@@ -14,11 +14,11 @@ const NOTE = /reading of payments-0 stops at offset (\d+): the log ends at 2642/
 
 /** A log with transactions, all of which have ended. */
 function logWith(highWatermark: number): string {
-  const root = partOfRoot('payments-0', '__transaction_state-0')
-  const checkpoint = join(root, 'replication-offset-checkpoint')
+  const logDir = partOfLogDir('payments-0', '__transaction_state-0')
+  const checkpoint = join(logDir, 'replication-offset-checkpoint')
   const text = readFileSync(checkpoint, 'utf8')
   writeFileSync(checkpoint, text.replace(`payments 0 ${LOG_END}`, `payments 0 ${highWatermark}`))
-  return join(root, 'payments-0')
+  return join(logDir, 'payments-0')
 }
 
 function stopsIn({ stderr }: { stderr: string }): number[] {
@@ -26,7 +26,7 @@ function stopsIn({ stderr }: { stderr: string }): number[] {
 }
 
 const read = (...args: string[]) => runCommand(Read, args)
-const output = (name: string) => join(temporaryFolder(), name)
+const output = (name: string) => join(temporaryDir(), name)
 
 const READERS: Record<string, (dir: string) => ReturnType<typeof read>> = {
   read: (dir) => read(dir, ...COMMITTED),

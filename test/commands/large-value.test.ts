@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../src/records/compression.ts'
 import { part } from '../support/part.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { BIN } from '../support/run-bin.ts'
 
 const VALUE_BYTES = 64 * 1024 * 1024
@@ -14,7 +14,7 @@ const MAX_KIB = 256 * 1024
 
 /** A small segment with one value of 64 MiB. */
 function partition(compressionType: CompressionType, value: Buffer): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const builder = new BatchBuilder({ compressionType })
   builder.append(1n, { key: null, value })
   mkdirSync(dir)
@@ -59,12 +59,12 @@ it.each(part(COMMANDS, 8))(
   'of a large value (%s, %s) %s %j takes at most four times the memory',
   async (content, codec, name, flags) => {
     const dir = partition(codec, VALUES[content]())
-    const folder = temporaryFolder()
-    const usage = join(folder, 'usage')
-    const hook = join(folder, 'hook.cjs')
+    const directory = temporaryDir()
+    const usage = join(directory, 'usage')
+    const hook = join(directory, 'hook.cjs')
     writeFileSync(hook, `${mostKib};process.on('exit', () => mostKib(${JSON.stringify(usage)}))`)
     const child = spawn(process.execPath, ['--require', hook, BIN, name, dir, ...flags], {
-      cwd: folder,
+      cwd: directory,
       stdio: 'ignore',
     })
     const [status] = (await once(child, 'exit')) as [number | null]

@@ -6,21 +6,21 @@ import { StorageIoError } from '../../src/base/errors.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { writeNumberedLog } from '../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { withPieces } from '../support/pieces.ts'
 import { runLine } from '../support/readers.ts'
 
-const root = temporaryFolder()
+const logDir = temporaryDir()
 for (const [partition, length] of [600, 40, 2].entries()) {
   const batches = Array.from({ length }, (_, n) => ({ at: 2 * n, times: [n, n] }))
-  writeNumberedLog(join(root, `t-${partition}`), [batches])
+  writeNumberedLog(join(logDir, `t-${partition}`), [batches])
 }
-const HEALTHY = ['t-0', 't-1'].map((name) => shellQuoted(join(root, name))).join(' ')
+const HEALTHY = ['t-0', 't-1'].map((name) => shellQuoted(join(logDir, name))).join(' ')
 
 afterEach(() => vi.restoreAllMocks())
 
 async function outputOf(line: string) {
-  const out = join(temporaryFolder(), 'o')
+  const out = join(temporaryDir(), 'o')
   const run = await runLine(line.replace(/OUT(\S+)/, (_, end) => shellQuoted(out + end)))
   const path = ['.csv', '.csv.gz']
     .flatMap((end) => [out + end, `${out + end}.partial`])
@@ -45,7 +45,7 @@ test.each(READERS)(
     const before = await outputOf(`${line} ${HEALTHY} --offset 10`)
     for (const mode of ['command', 'ahead'] as const) {
       const { result } = await withPieces(8000, mode, () =>
-        outputOf(`${line} ${shellQuoted(root)} --offset 10`),
+        outputOf(`${line} ${shellQuoted(logDir)} --offset 10`),
       )
       expect(result.status).toBe(1)
       expect(result.text.slice(0, before.text.length)).toBe(before.text)
@@ -60,11 +60,11 @@ test.each([...READERS, 'dump', 'dump-index'])(
     const open = diskFileSystem.open.bind(diskFileSystem)
     for (const error of [new StorageIoError('a failed disk'), new Error('a bug')]) {
       vi.spyOn(diskFileSystem, 'open').mockImplementation((path, mode) => {
-        if (path.startsWith(join(root, 't-2'))) throw error
+        if (path.startsWith(join(logDir, 't-2'))) throw error
         return open(path, mode)
       })
       const { text, status } = await outputOf(
-        `${line} ${HEALTHY} ${shellQuoted(join(root, 't-2'))}`,
+        `${line} ${HEALTHY} ${shellQuoted(join(logDir, 't-2'))}`,
       )
       expect(status).toBe(1)
       expect(text.slice(0, before.text.length)).toBe(before.text)

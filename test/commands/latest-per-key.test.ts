@@ -8,7 +8,7 @@ import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { withPieces } from '../support/pieces.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -44,7 +44,7 @@ async function fill(...target: string[]): Promise<void> {
 }
 
 async function partition(name = 't-0'): Promise<string> {
-  const dir = join(temporaryFolder(), name)
+  const dir = join(temporaryDir(), name)
   await fill(dir)
   return dir
 }
@@ -79,32 +79,32 @@ test('a directory and a cluster give the same table', async () => {
 })
 
 test('a key in several partitions of a topic is refused', async () => {
-  const root = temporaryFolder()
-  for (const name of ['t-0', 't-1']) await fill(join(root, name))
+  const logDir = temporaryDir()
+  for (const name of ['t-0', 't-1']) await fill(join(logDir, name))
   for (const flags of [['--count'], ['--merge=offset'], ['--key=a']]) {
-    const { stderr, exitStatus } = await runCommand(Read, [root, '--latest-per-key', ...flags])
+    const { stderr, exitStatus } = await runCommand(Read, [logDir, '--latest-per-key', ...flags])
     expect(stderr).toMatch(/^Error: a key of t occurs in both.*\nHint: --partition N .*\n$/)
     expect(exitStatus).toBe(1)
   }
-  const folder = temporaryFolder()
-  const output = join(folder, 'table.csv')
-  await expect(exportRecords(root, { output, latestPerKey: true })).rejects.toThrow('partitions')
-  expect(readdirSync(folder)).toEqual([])
-  expect(await succeeds(Read, root, '--topic=t', '--partition=1', ...TABLE)).toBe('d3 a5 b6 ')
-  await succeeds(Copy, root, folder, '--topic=t', '--partitions=1')
-  expect(await succeeds(Read, folder, '--latest-per-key', '--count')).toBe('3\n')
+  const dir = temporaryDir()
+  const output = join(dir, 'table.csv')
+  await expect(exportRecords(logDir, { output, latestPerKey: true })).rejects.toThrow('partitions')
+  expect(readdirSync(dir)).toEqual([])
+  expect(await succeeds(Read, logDir, '--topic=t', '--partition=1', ...TABLE)).toBe('d3 a5 b6 ')
+  await succeeds(Copy, logDir, dir, '--topic=t', '--partitions=1')
+  expect(await succeeds(Read, dir, '--latest-per-key', '--count')).toBe('3\n')
   const topics = [await partition(), await partition('u-1')]
   expect(await succeeds(Read, ...topics, '--latest-per-key', '--count')).toBe('6\n')
 })
 
 /** Each partition gets its lines of `KEY:VALUE`, in which no value is a tombstone. */
 async function topicOf(partitions: readonly string[], ...flags: string[]): Promise<string[]> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const [n, stdin] of partitions.entries()) {
-    const run = await runCommand(Append, [join(root, `t-${n}`), '-K:', '-Z', ...flags], { stdin })
+    const run = await runCommand(Append, [join(logDir, `t-${n}`), '-K:', '-Z', ...flags], { stdin })
     expect(run.exitStatus, run.output).toBe(0)
   }
-  return [root, '--topic=t', '--latest-per-key', '--template=%s']
+  return [logDir, '--topic=t', '--latest-per-key', '--template=%s']
 }
 
 test('one key of many that has moved is refused, whichever thread finds it', async () => {
@@ -157,7 +157,7 @@ describe('keys of several schemas without a decoder', () => {
 
 test('an export that reads twice does not bring a deleted key back', async () => {
   const dir = await partition()
-  const output = join(temporaryFolder(), 'table.parquet')
+  const output = join(temporaryDir(), 'table.parquet')
   const run = await runCommand(Export, [
     dir,
     '--latest-per-key',
@@ -219,7 +219,7 @@ test('damage gives no outdated table, unless it is skipped', async () => {
 
 test('a table is neither followed nor resumed', async () => {
   const dir = await partition()
-  const output = join(temporaryFolder(), 'table.csv')
+  const output = join(temporaryDir(), 'table.csv')
   expect(await runCommand(Read, [dir, ...TABLE, '--follow'])).toMatchObject({ exitStatus: 2 })
   expect(
     await runCommand(Export, [dir, '--latest-per-key', '-o', output, '--resume']),

@@ -16,9 +16,9 @@ import { runLine } from '../support/readers.ts'
 const LOSS = /offsets 1800 to 1999 are lost/g
 
 function withLostEnd(): string {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, 'orders-none-0', logFileName(1800n)))
-  return root
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, 'orders-none-0', logFileName(1800n)))
+  return logDir
 }
 
 it.each([
@@ -46,30 +46,30 @@ it.each([
   [0n, 449],
   [900n, 1349],
 ])('names the segment %s before serving, although its indexes are lost too', (base, last) => {
-  const root = copyFixture('broker-4.1.0')
+  const logDir = copyFixture('broker-4.1.0')
   for (const nameOf of [logFileName, offsetIndexFileName, timeIndexFileName])
-    rmSync(join(root, 'orders-none-0', nameOf(base)))
-  const notes = findUnserved(root).absences.map(unservedNote)
+    rmSync(join(logDir, 'orders-none-0', nameOf(base)))
+  const notes = findUnserved(logDir).absences.map(unservedNote)
   expect(notes).toEqual([expect.stringContaining(`offsets ${base} to ${last} are lost`)])
 })
 
 it('names the loss of the only segment, and nothing of a new partition', () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, 'keyed-0', logFileName(0n)))
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, 'keyed-0', logFileName(0n)))
   const notes = ['keyed-0', 'keyed-1', 'new-0'].flatMap(
-    (name) => new WriterLosses({ fs, dir: join(root, name), shown: name }).notes,
+    (name) => new WriterLosses({ fs, dir: join(logDir, name), displayPath: name }).notes,
   )
   expect(notes).toEqual([expect.stringMatching(/^offsets 0 to \d+ are lost from keyed-0/)])
 })
 
 it('refuses a reset of offsets that would write to a partition with a loss', async () => {
-  const root = copyFixture('broker-4.1.0')
-  truncateSync(join(root, '__consumer_offsets-0', logFileName(0n)))
+  const logDir = copyFixture('broker-4.1.0')
+  truncateSync(join(logDir, '__consumer_offsets-0', logFileName(0n)))
   const reset = '--group new --topic keyed --reset-offsets --to-earliest --execute'
-  const { output, exitStatus } = await runLine(`groups ${shellQuoted(root)} ${reset}`)
+  const { output, exitStatus } = await runLine(`groups ${shellQuoted(logDir)} ${reset}`)
   expect(output).toContain('offsets 0 to 25 are lost')
   expect(exitStatus).toBe(3)
   const [, accept = ''] = /"kafkats ([^"]+ --accept-loss)"/.exec(output) ?? []
   expect((await runLine(accept)).exitStatus).toBe(0)
-  expect((await runLine(`groups ${shellQuoted(root)} ${reset}`)).exitStatus).toBe(0)
+  expect((await runLine(`groups ${shellQuoted(logDir)} ${reset}`)).exitStatus).toBe(0)
 })

@@ -9,9 +9,9 @@ import { recover } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { LOG_HARMS, LOSSES } from '../support/folders/log-harms.ts'
-import { partOfRoot } from '../support/folders/part-of-root.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfLogDir } from '../support/folders/part-of-root.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { tearLastBatch } from '../support/folders/torn.ts'
 import { partOfRow, skipUnlessTaken } from '../support/part.ts'
 import { runLine } from '../support/readers.ts'
@@ -20,7 +20,7 @@ const ORDERS = 'orders-none-0'
 const INTACT = join(FIXTURES, 'broker-4.1.0')
 
 function harmed(harm: (dir: string) => void, partition = ORDERS): string {
-  const dir = join(partOfRoot(partition), partition)
+  const dir = join(partOfLogDir(partition), partition)
   harm(dir)
   return dir
 }
@@ -51,12 +51,12 @@ describe.each(Object.entries(LOSSES).map(([name, harm], row) => [name, harm, row
   (_, harm, row) => {
     it.each(partOfRow(row, WRITERS, 3))('%s refuses, and asks only once', async (line) => {
       const dir = harmed(harm)
-      const before = folderState(dirname(dir))
+      const before = dirState(dirname(dir))
       const refusal = await expectStatus(3, line, dir)
       expect(refusal).toMatch(/are lost .* up to \d+ records[^]*--from REPLICA.*--accept-loss/)
-      expect(folderState(dirname(dir))).toEqual(before)
+      expect(dirState(dirname(dir))).toEqual(before)
       await expectStatus(3, 'reindex DIR', dir)
-      expect(folderState(dirname(dir))).toEqual(before)
+      expect(dirState(dirname(dir))).toEqual(before)
 
       await expectStatus(0, `${line} --accept-loss`, dir)
       for (const next of ['verify DIR', line, 'recover DIR --recovery-point 0', 'verify DIR'])
@@ -114,9 +114,9 @@ it.each([
   ['retain ROOT --config retention.bytes=150000 --yes', 3],
 ])('%s needs consent only for lost offsets that it does not name', async (line, status) => {
   const dir = harmed(LOSSES['lost log of the middle segment'])
-  const before = folderState(dirname(dir))
+  const before = dirState(dirname(dir))
   await expectStatus(status, line, dir)
-  if (status === 3) expect(folderState(dirname(dir))).toEqual(before)
+  if (status === 3) expect(dirState(dirname(dir))).toEqual(before)
   else await expectStatus(0, 'verify DIR', dir)
 })
 
@@ -150,9 +150,9 @@ describe.each(['torn last batch', 'flipped bit in the last batch'])(
   (name) => {
     it.each(['append DIR --value v', 'recover DIR'])('is no torn tail to %s', async (line) => {
       const dir = harmed(LOG_HARMS[name])
-      const before = folderState(dirname(dir))
+      const before = dirState(dirname(dir))
       expect(await expectStatus(3, line, dir)).toContain('offsets 1975 to 1999 are lost')
-      expect(folderState(dirname(dir))).toEqual(before)
+      expect(dirState(dirname(dir))).toEqual(before)
       await expectStatus(0, `${line} --accept-loss`, dir)
       for (const next of [line, 'read DIR --count', 'verify DIR']) await expectStatus(0, next, dir)
     })
@@ -160,12 +160,12 @@ describe.each(['torn last batch', 'flipped bit in the last batch'])(
 )
 
 function withZooKeeper(): string {
-  const root = copyFixture('releases/0.10.2.2')
-  return join(root, 't-gzip-0')
+  const logDir = copyFixture('releases/0.10.2.2')
+  return join(logDir, 't-gzip-0')
 }
 
 describe.each([
-  ['KRaft', () => join(partOfRoot(ORDERS, 'keyed-0'), ORDERS)],
+  ['KRaft', () => join(partOfLogDir(ORDERS, 'keyed-0'), ORDERS)],
   ['ZooKeeper', withZooKeeper],
 ])('a lost partition directory with %s', (_, make) => {
   it.each(['recover ROOT', 'recover DIR', 'append DIR --value v'])(
@@ -194,15 +194,15 @@ describe.each([
 it.each(['copy ROOT COPY', 'topics ROOT', 'read ROOT --count', 'offsets ROOT'])(
   '%s prints one error for many lost partitions',
   async (line) => {
-    const root = join(temporaryFolder(), 'data')
-    const broker = await startBroker({ dir: root, topics: { orders: { partitions: 13 } } })
+    const logDir = join(temporaryDir(), 'data')
+    const broker = await startBroker({ dir: logDir, topics: { orders: { partitions: 13 } } })
     for (let n = 0; n < 13; n++) produce(broker, 'orders', 1, n)
     await broker.close()
-    for (let n = 1; n < 13; n++) rmSync(join(root, `orders-${n}`), { recursive: true })
+    for (let n = 1; n < 13; n++) rmSync(join(logDir, `orders-${n}`), { recursive: true })
     const output = await expectStatus(
       3,
-      line.replace('COPY', shellQuoted(temporaryFolder())),
-      join(root, 'orders-0'),
+      line.replace('COPY', shellQuoted(temporaryDir())),
+      join(logDir, 'orders-0'),
     )
     expect(output.match(/Error:/g)).toHaveLength(1)
     expect(output).toContain('the whole logs of 12 partitions are lost')
@@ -211,10 +211,10 @@ it.each(['copy ROOT COPY', 'topics ROOT', 'read ROOT --count', 'offsets ROOT'])(
 
 describe('a log directory of ZooKeeper without any partition', () => {
   function emptied(release: string): string {
-    const root = copyFixture(`releases/${release}`)
-    const folders = readdirSync(root).filter((name) => name.startsWith('t-'))
-    for (const name of folders) rmSync(join(root, name), { recursive: true })
-    return join(root, 't-gone-0')
+    const logDir = copyFixture(`releases/${release}`)
+    const dirs = readdirSync(logDir).filter((name) => name.startsWith('t-'))
+    for (const name of dirs) rmSync(join(logDir, name), { recursive: true })
+    return join(logDir, 't-gone-0')
   }
 
   it.each(['verify ROOT', 'recover ROOT', 'read ROOT --topic t-gzip'])(
@@ -234,7 +234,7 @@ describe('a log directory of ZooKeeper without any partition', () => {
 
 it('a partition that a broker with ZooKeeper has on its other disk is not lost', async () => {
   const dir = withZooKeeper()
-  const other = temporaryFolder()
+  const other = temporaryDir()
   cpSync(dir, join(other, basename(dir)), { recursive: true })
   cpSync(join(dirname(dir), 'meta.properties'), join(other, 'meta.properties'))
   rmSync(dir, { recursive: true })
@@ -282,7 +282,7 @@ it.each([
 ])(
   'a %s log-start-offset-checkpoint is rebuilt, and deleted records stay deleted',
   async (_, harm) => {
-    const dir = join(partOfRoot('trimmed-0', 'keyed-0'), 'trimmed-0')
+    const dir = join(partOfLogDir('trimmed-0', 'keyed-0'), 'trimmed-0')
     const path = join(dirname(dir), 'log-start-offset-checkpoint')
     const before = readFileSync(path, 'utf8')
     expect(before).toContain('trimmed 0 ')

@@ -30,7 +30,7 @@ import { loadCodecLibrary } from '../../src/records/codec-library.ts'
 import { storageIoError } from '../../src/storage/files/io-errors.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE, SEED } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 
@@ -116,7 +116,7 @@ describe.each([
     'erase COPY --key a --yes',
     'compact COPY --config cleanup.policy=compact --yes',
   ])('is no damage for %s', async (line) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     vi.spyOn(snappy, 'uncompressSync').mockImplementation(fail)
     expectFailure(await run(line, dir), cause)
     if (line.includes('COPY')) expect(logsIn(join(dir, basename(ORDERS)))).toEqual(logsIn(ORDERS))
@@ -126,7 +126,7 @@ describe.each([
 test('a block that its codec refuses is damage', async () => {
   vi.spyOn(snappy, 'uncompressSync').mockImplementation(() => expect.fail('corrupt input'))
   for (const line of ['verify ORDERS --deep', 'read ORDERS --skip-damaged'])
-    expect((await run(line, temporaryFolder())).exitStatus).toBe(3)
+    expect((await run(line, temporaryDir())).exitStatus).toBe(3)
 })
 
 test.each([
@@ -152,7 +152,7 @@ test.each([
   'reindex COPY',
   'truncate COPY --to-offset 300 --dry-run',
 ])('a lack of descriptors fails %s, or does not change its result', async (line) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   let [calls, failing] = [0, -1]
   for (const name of ['open', 'list', 'readFile'] as const) {
     const real = diskFileSystem[name].bind(diskFileSystem) as (...args: unknown[]) => never

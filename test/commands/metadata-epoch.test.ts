@@ -5,7 +5,7 @@ import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import Append from '../../src/commands/append.ts'
 import { verify } from '../../src/operations/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -36,7 +36,7 @@ it('warns of an epoch above that of a single node, and its hint helps', async ()
   expect(await hintsOf(dir, 'E6')).toEqual([])
   expect(await append(dir, 50)).toContain('leader epoch 50 is above')
   const [hint] = await hintsOf(dir, 'E6')
-  const adopted = temporaryFolder()
+  const adopted = temporaryDir()
   await follow(hint?.replace('--into NEW', `--into ${shellQuoted(adopted)}`))
   expect(await hintsOf(adopted, 'E6')).toEqual([])
 })

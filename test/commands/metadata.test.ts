@@ -4,12 +4,12 @@ import kafkajs from 'kafkajs'
 import { expect, it } from 'vitest'
 import Metadata from '../../src/commands/metadata.ts'
 import { metadataBatch, snapshotBytes } from '../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import type { MetadataSummary } from '../../src/operations/summary/metadata.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import { fakeController } from '../support/kafka/fake-controller.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { writeMetadataRecord } from '../../src/protocol/metadata-record.ts'
@@ -74,7 +74,7 @@ it('has every partition of the cluster as JSON', async () => {
 })
 
 it('asks the controllers of a running cluster', async () => {
-  const records = readFileSync(join(CHANGES, METADATA_FOLDER, '00000000000000000000.log'))
+  const records = readFileSync(join(CHANGES, METADATA_DIR_NAME, '00000000000000000000.log'))
   const currentLeader = { leaderId: 100, leaderEpoch: 2 }
   const port = await fakeController({
     fetch: () => ({ currentLeader, records, highWatermark: 2089n }),
@@ -111,10 +111,10 @@ it.each([
   ],
   ['version=1\n', '', '"kafkats metadata --bootstrap-controller HOST:PORT" asks '],
 ])('says whose a root without metadata is, and who has them: %j', async (meta, owner, hint) => {
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'meta.properties'), meta)
-  const { stderr, exitStatus } = await runCommand(Metadata, [root])
-  expect(stderr).toContain(`${root} has no metadata log${owner}\nHint: ${hint}`)
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'meta.properties'), meta)
+  const { stderr, exitStatus } = await runCommand(Metadata, [logDir])
+  expect(stderr).toContain(`${logDir} has no metadata log${owner}\nHint: ${hint}`)
   expect(exitStatus).toBe(2)
 })
 
@@ -132,16 +132,16 @@ it.each([
   expect(stderr).toContain(message)
 })
 
-const SNAPSHOT = join(CHANGES, METADATA_FOLDER, '00000000000000002073-0000000002.checkpoint')
+const SNAPSHOT = join(CHANGES, METADATA_DIR_NAME, '00000000000000002073-0000000002.checkpoint')
 
 it('reads one snapshot as it reads a metadata log that ends with it', async () => {
-  const dir = join(temporaryFolder(), METADATA_FOLDER)
+  const dir = join(temporaryDir(), METADATA_DIR_NAME)
   cpSync(SNAPSHOT, join(dir, basename(SNAPSHOT)))
   expect(await summaryOf(SNAPSHOT)).toEqual({ ...(await summaryOf(dir)), copies: [] })
 })
 
 it('exits with 3 for a snapshot that was cut', async () => {
-  const file = join(temporaryFolder(), basename(SNAPSHOT))
+  const file = join(temporaryDir(), basename(SNAPSHOT))
   writeFileSync(file, readFileSync(SNAPSHOT).subarray(0, 900))
   expect(await runCommand(Metadata, [file])).toMatchObject({ stdout: '', exitStatus: 3 })
 })
@@ -179,7 +179,7 @@ it("lists ACLs and brokers' configs, and no secret", async () => {
     config('1', 'leader.replication.throttled.rate', '9'),
     config('', 'plugin.token', 'hunter2'),
   ]
-  const file = join(temporaryFolder(), basename(SNAPSHOT))
+  const file = join(temporaryDir(), basename(SNAPSHOT))
   const values = records.map((record) => writeMetadataRecord(record, 0))
   writeFileSync(file, snapshotBytes({ epoch: 2, timestamp: 0n }, values))
   const argv = [file, '--acls', '--configs']
@@ -207,7 +207,7 @@ it("lists ACLs and brokers' configs, and no secret", async () => {
 })
 
 it('gets the same ACLs and configs from a running broker as from its directory', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const brokerConfig = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',

@@ -8,14 +8,14 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 async function partitionOf(values: readonly unknown[]): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir], { stdin: values.map((it) => JSON.stringify(it)).join('\n') })
   return dir
 }
@@ -28,13 +28,13 @@ async function offsets(dir: string, where: string, ...flags: string[]): Promise<
 
 /** Each command and function refuses with the same words, and gives nothing. Returns what `read` says. */
 async function refusal(dir: string, where: string, ...flags: string[]): Promise<string> {
-  const folder = temporaryFolder()
+  const directory = temporaryDir()
   const said = new Set<string>()
   const variants = [
     [Read, '--count'],
     [Read, '--last=1'],
-    [Export, '-o', join(folder, 'a.csv')],
-    [Export, '-o', join(folder, 'a.parquet')],
+    [Export, '-o', join(directory, 'a.csv')],
+    [Export, '-o', join(directory, 'a.parquet')],
   ] as const
   // The lengths of the conditions spread the variants over the tests.
   const taken = partOfRow(where.length, variants, variants.length)
@@ -45,9 +45,9 @@ async function refusal(dir: string, where: string, ...flags: string[]): Promise<
   }
   const invalid = { name: 'InvalidArgumentError' }
   await expect(readRecords(dir, { where }).next()).rejects.toMatchObject(invalid)
-  const output = join(folder, 'a.ndjson')
+  const output = join(directory, 'a.ndjson')
   await expect(exportRecords(dir, { where, output })).rejects.toMatchObject(invalid)
-  expect(readdirSync(folder)).toEqual([])
+  expect(readdirSync(directory)).toEqual([])
   expect([...said]).toHaveLength(1)
   return [...said].join('')
 }
@@ -219,34 +219,28 @@ test('a field named value is compared', async () => {
 describe('outside the selected range', () => {
   test('a record proves a condition right, for each reader', async () => {
     const dir = await partitionOf(ORDERS)
-    const [where, folder] = ['error.code != 7', temporaryFolder()]
+    const [where, directory] = ['error.code != 7', temporaryDir()]
     expect(await succeeds(Read, dir, '--where', where, '--until-offset=2', '-f%o')).toBe('01')
-    const output = join(folder, 'a.csv')
+    const output = join(directory, 'a.csv')
     expect(await exportRecords(dir, { where, output, untilOffset: 2 })).toMatchObject({
       records: 2,
     })
     await succeeds(
       Copy,
       dir,
-      folder,
+      directory,
       '--topic=u',
       '--partitions=1',
       '--where',
       where,
       '--until-offset=2',
     )
-    expect(await succeeds(Read, folder, '--topic=u', '--count')).toBe('2\n')
+    expect(await succeeds(Read, directory, '--topic=u', '--count')).toBe('2\n')
   })
 
   test('a record spares a resumed export the note on its field', async () => {
     const dir = await partitionOf(ORDERS)
-    const argv = [
-      dir,
-      '--where=error.code != 7',
-      '-o',
-      join(temporaryFolder(), 'a.csv'),
-      '--resume',
-    ]
+    const argv = [dir, '--where=error.code != 7', '-o', join(temporaryDir(), 'a.csv'), '--resume']
     await runCommand(Export, argv)
     await runCommand(Append, [dir], { stdin: '{"status":"paid"}' })
     const { stdout, stderr } = await runCommand(Export, argv)
@@ -295,16 +289,16 @@ describe('beyond the first records', () => {
 describe('values that are not JSON', () => {
   const [JSON_HEX, AVRO] = [Buffer.from('{"n":1}').toString('hex'), '000000000702']
   async function exportOf(values: string[], ...flags: string[]) {
-    const [dir, folder] = [join(temporaryFolder(), 't-0'), temporaryFolder()]
+    const [dir, directory] = [join(temporaryDir(), 't-0'), temporaryDir()]
     await runCommand(Append, [dir, '--encoding=hex'], { stdin: values.join('\n') })
     const run = await runCommand(Export, [
       dir,
       '--where=n = 1',
       '-o',
-      join(folder, 'a.csv'),
+      join(directory, 'a.csv'),
       ...flags,
     ])
-    return [run.exitStatus, readdirSync(folder)]
+    return [run.exitStatus, readdirSync(directory)]
   }
 
   test('end the search if they name a schema, wherever they are', async () => {
@@ -319,7 +313,7 @@ describe('values that are not JSON', () => {
       [[JSON_HEX, AVRO], 1],
       [['61', '62'], 2],
     ] as const) {
-      const dir = join(temporaryFolder(), 't-0')
+      const dir = join(temporaryDir(), 't-0')
       await runCommand(Append, [dir, '--encoding=hex'], { stdin: values.join('\n') })
       const read = await runCommand(Read, [dir, '--where=n = 2'])
       const erase = await runCommand(Erase, [dir, '--where=n = 2'])

@@ -12,9 +12,9 @@ import Recover from '../../src/commands/recover.ts'
 import Redact from '../../src/commands/redact.ts'
 import Serve from '../../src/commands/serve.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const KEYED = join(FIXTURES, 'broker-4.1.0/keyed-0')
 const OLD = join(FIXTURES, 'releases/1.1.1')
@@ -39,12 +39,12 @@ const COMMANDS: readonly (readonly [string, typeof Command, (to: string) => read
   ]
 
 test.each(COMMANDS)('%s puts no directory between partitions', async (_, command, line) => {
-  const root = temporaryFolder()
-  cpSync(KEYED, join(root, 'keyed-0'), { recursive: true })
-  writeFileSync(join(root, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=c\n')
-  const before = folderState(root)
-  const run = await runCommand(command, line(join(root, 'new')), { stdin: '{"value":"a"}\n' })
+  const logDir = temporaryDir()
+  cpSync(KEYED, join(logDir, 'keyed-0'), { recursive: true })
+  writeFileSync(join(logDir, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=c\n')
+  const before = dirState(logDir)
+  const run = await runCommand(command, line(join(logDir, 'new')), { stdin: '{"value":"a"}\n' })
   expect(run.stderr).toContain('brokers refuse to start when it holds a directory that is not')
   expect(run.exitStatus).toBe(2)
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
 })

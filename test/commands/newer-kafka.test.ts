@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Verify from '../../src/commands/verify.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker } from '../../src/server/index.ts'
 import type { Finding } from '../../src/sources/finding.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
+import { lookingLines, lookingLogDirLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import {
   editBatches,
@@ -17,7 +17,7 @@ import {
   makeUnknown,
   raiseMetadataVersion,
 } from '../support/folders/newer-kafka.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { partOfRow } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
@@ -42,13 +42,13 @@ async function codesOf(...argv: string[]): Promise<string[]> {
   return [...new Set(codes)].sort()
 }
 
-async function smallRoot(config: Record<string, string> = {}): Promise<string> {
-  const root = temporaryFolder()
+async function smallLogDir(config: Record<string, string> = {}): Promise<string> {
+  const logDir = temporaryDir()
   const topics = { a: { config: { 'retention.ms': '-1', ...config } }, b: {} }
-  await (await startBroker({ dir: root, topics })).close()
+  await (await startBroker({ dir: logDir, topics })).close()
   for (const value of ['1', '2', '3'])
-    await succeeds(Append, join(root, 'a-0'), '--key=k', `--value=${value}`)
-  return root
+    await succeeds(Append, join(logDir, 'a-0'), '--key=k', `--value=${value}`)
+  return logDir
 }
 
 /** The checksums of all batches in the segments and snapshots of a directory. */
@@ -60,80 +60,80 @@ function batchesOf(dir: string): number[] {
 
 describe('a metadata record', () => {
   it.each(WAYS)('with an unknown %s is a note, whichever record it is', async (way) => {
-    const root = copyFixture('broker-4.1.0')
-    raiseMetadataVersion(root)
-    expect(await codesOf(root)).toEqual(['K42'])
-    const file = join(root, METADATA_FOLDER, FIRST_LOG)
+    const logDir = copyFixture('broker-4.1.0')
+    raiseMetadataVersion(logDir)
+    expect(await codesOf(logDir)).toEqual(['K42'])
+    const file = join(logDir, METADATA_DIR_NAME, FIRST_LOG)
     const intact = readFileSync(file)
     const types = new Set<string>()
-    editMetadata(root, (type) => types.add(type))
+    editMetadata(logDir, (type) => types.add(type))
     types.delete('metadata.version')
     // It comes before the metadata.version.
     types.delete('BeginTransactionRecord')
     expect(types.size).toBeGreaterThan(10)
     for (const type of partOfRow(WAYS.indexOf(way), [...types], WAYS.length)) {
       writeFileSync(file, intact)
-      makeUnknown(root, type, way)
-      expect(await codesOf(root), type).toEqual(['K42', 'K43'])
+      makeUnknown(logDir, type, way)
+      expect(await codesOf(logDir), type).toEqual(['K42', 'K43'])
     }
   })
 
   it.each(WAYS)('with an unknown %s is damage under a known metadata.version', async (way) => {
-    const root = await smallRoot()
-    makeUnknown(root, 'TopicRecord', way)
-    expect(await codesOf(root)).toEqual(['K22'])
+    const logDir = await smallLogDir()
+    makeUnknown(logDir, 'TopicRecord', way)
+    expect(await codesOf(logDir)).toEqual(['K22'])
   })
 
   it('that cannot concern partitions hides no lost one', async () => {
-    const root = copyFixture('broker-4.1.0')
-    raiseMetadataVersion(root)
-    makeUnknown(root, 'ProducerIdsRecord', 'version')
-    rmSync(join(root, 'keyed-3'), { recursive: true })
-    expect(await codesOf(root)).toEqual(['K26', 'K42', 'K43'])
+    const logDir = copyFixture('broker-4.1.0')
+    raiseMetadataVersion(logDir)
+    makeUnknown(logDir, 'ProducerIdsRecord', 'version')
+    rmSync(join(logDir, 'keyed-3'), { recursive: true })
+    expect(await codesOf(logDir)).toEqual(['K26', 'K42', 'K43'])
   })
 
   it('that contradicts the others is damage if nothing unknown comes before it', async () => {
-    const root = await smallRoot()
-    raiseMetadataVersion(root)
-    editMetadata(root, (type, value) => type === 'TopicRecord' && value.fill(7, 6, 10))
-    expect(await codesOf(root)).toEqual(['K22', 'K42'])
+    const logDir = await smallLogDir()
+    raiseMetadataVersion(logDir)
+    editMetadata(logDir, (type, value) => type === 'TopicRecord' && value.fill(7, 6, 10))
+    expect(await codesOf(logDir)).toEqual(['K22', 'K42'])
   })
 
   it('of an unknown type may have created the topics', async () => {
-    const root = await smallRoot()
-    raiseMetadataVersion(root)
+    const logDir = await smallLogDir()
+    raiseMetadataVersion(logDir)
     for (const type of ['TopicRecord', 'PartitionRecord', 'PartitionChangeRecord'])
-      makeUnknown(root, type, 'type')
-    expect(await codesOf(root)).toEqual(['K42', 'K43'])
-    expect((await run('recover', root)).text).not.toMatch(ALARM)
+      makeUnknown(logDir, type, 'type')
+    expect(await codesOf(logDir)).toEqual(['K42', 'K43'])
+    expect((await run('recover', logDir)).text).not.toMatch(ALARM)
   })
 
   it('hides no damage after it', async () => {
-    const root = copyFixture('broker-4.1.0')
-    raiseMetadataVersion(root)
-    makeUnknown(root, 'RegisterBrokerRecord', 'version')
-    rmSync(join(root, 'orders-none-0', logFileName(450n)))
-    expect(await codesOf(root)).toContain('N8')
-    const file = join(root, METADATA_FOLDER, FIRST_LOG)
+    const logDir = copyFixture('broker-4.1.0')
+    raiseMetadataVersion(logDir)
+    makeUnknown(logDir, 'RegisterBrokerRecord', 'version')
+    rmSync(join(logDir, 'orders-none-0', logFileName(450n)))
+    expect(await codesOf(logDir)).toContain('N8')
+    const file = join(logDir, METADATA_DIR_NAME, FIRST_LOG)
     const bytes = readFileSync(file)
     writeFileSync(file, bytes.fill(1, bytes.length - 3000, bytes.length - 2990))
-    expect(await codesOf(join(root, METADATA_FOLDER))).toEqual(expect.arrayContaining(['P2']))
+    expect(await codesOf(join(logDir, METADATA_DIR_NAME))).toEqual(expect.arrayContaining(['P2']))
   })
 
   it('makes no command speak of damage', async () => {
-    const root = await smallRoot()
-    raiseMetadataVersion(root)
-    makeUnknown(root, 'TopicRecord', 'version')
-    const dir = join(root, 'a-0')
+    const logDir = await smallLogDir()
+    raiseMetadataVersion(logDir)
+    makeUnknown(logDir, 'TopicRecord', 'version')
+    const dir = join(logDir, 'a-0')
     const others = [
-      ['metadata', root],
-      ['retain', root, '--topic=a', '--config=retention.ms=1', '--dry-run'],
-      ['recover', join(root, METADATA_FOLDER), '--dry-run'],
-      ['recover', root, '--only-voter', '--dry-run'],
-      ['serve', root, '--port=0'],
+      ['metadata', logDir],
+      ['retain', logDir, '--topic=a', '--config=retention.ms=1', '--dry-run'],
+      ['recover', join(logDir, METADATA_DIR_NAME), '--dry-run'],
+      ['recover', logDir, '--only-voter', '--dry-run'],
+      ['serve', logDir, '--port=0'],
     ]
     for (const [name = '', ...argv] of [
-      ...lookingRootLines(root),
+      ...lookingLogDirLines(logDir),
       ...lookingLines(dir, dir),
       ...others,
     ]) {
@@ -142,27 +142,27 @@ describe('a metadata record', () => {
       expect(text, name).not.toMatch(ALARM)
       expect(exitStatus, text).toBeLessThan(2)
     }
-    expect((await run('verify', root)).text).not.toContain('can start')
+    expect((await run('verify', logDir)).text).not.toContain('can start')
     // Without the configs, any topic may be compacted.
-    const whole = await run('retain', root, '--config=retention.ms=1', '--dry-run')
+    const whole = await run('retain', logDir, '--config=retention.ms=1', '--dry-run')
     expect(whole.exitStatus).toBe(3)
     expect(whole.text).not.toMatch(ALARM)
   })
 })
 
 describe('a snapshot with an unknown record', () => {
-  function newerRoot(): { root: string; dir: string; snapshot: string } {
-    const root = copyFixture('quorum/changes')
-    raiseMetadataVersion(root)
-    makeUnknown(root, 'TopicRecord', 'version')
-    const dir = join(root, METADATA_FOLDER)
-    return { root, dir, snapshot: join(dir, '00000000000000002073-0000000002.checkpoint') }
+  function newerLogDir(): { root: string; dir: string; snapshot: string } {
+    const logDir = copyFixture('quorum/changes')
+    raiseMetadataVersion(logDir)
+    makeUnknown(logDir, 'TopicRecord', 'version')
+    const dir = join(logDir, METADATA_DIR_NAME)
+    return { root: logDir, dir, snapshot: join(dir, '00000000000000002073-0000000002.checkpoint') }
   }
 
   it('is intact, unless it has lost its end', async () => {
-    const { dir, snapshot } = newerRoot()
+    const { dir, snapshot } = newerLogDir()
     expect((await codesOf(dir)).filter((code) => code.startsWith('K'))).toEqual(['K42', 'K43'])
-    const lone = join(temporaryFolder(), '00000000000000002073-0000000002.checkpoint')
+    const lone = join(temporaryDir(), '00000000000000002073-0000000002.checkpoint')
     writeFileSync(lone, readFileSync(snapshot))
     expect(await codesOf(lone)).toEqual(['K42', 'K43'])
     truncateSync(snapshot, readFileSync(snapshot).length - 10)
@@ -170,9 +170,9 @@ describe('a snapshot with an unknown record', () => {
   })
 
   it('is kept by every repair', async () => {
-    const { dir } = newerRoot()
+    const { dir } = newerLogDir()
     const before = batchesOf(dir)
-    const copy = join(temporaryFolder(), METADATA_FOLDER)
+    const copy = join(temporaryDir(), METADATA_DIR_NAME)
     for (const [name = '', ...flags] of [
       ['recover', '--salvage', copy],
       ['recover'],
@@ -190,11 +190,11 @@ describe('a snapshot with an unknown record', () => {
 it('no node is advised to give up its newer metadata for an older copy', async () => {
   const top = threeNodes()
   const [newest, stale] = [join(top, 'node-1'), join(top, 'node-3')]
-  for (const root of [newest, join(top, 'node-2')]) {
-    raiseMetadataVersion(root)
-    makeUnknown(root, 'PartitionRecord', 'version')
+  for (const logDir of [newest, join(top, 'node-2')]) {
+    raiseMetadataVersion(logDir)
+    makeUnknown(logDir, 'PartitionRecord', 'version')
   }
-  const before = batchesOf(join(newest, METADATA_FOLDER))
+  const before = batchesOf(join(newest, METADATA_DIR_NAME))
   for (const [name = '', ...argv] of [
     ['metadata', top],
     ['topics', top],
@@ -205,16 +205,16 @@ it('no node is advised to give up its newer metadata for an older copy', async (
     expect(text).not.toMatch(ALARM)
     expect(exitStatus, text).toBe(1)
   }
-  expect(batchesOf(join(newest, METADATA_FOLDER))).toEqual(before)
+  expect(batchesOf(join(newest, METADATA_DIR_NAME))).toEqual(before)
 })
 
 it('restore asks before it does without the configs', async () => {
-  const root = await smallRoot()
-  raiseMetadataVersion(root)
-  makeUnknown(root, 'ConfigRecord', 'version')
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const logDir = await smallLogDir()
+  raiseMetadataVersion(logDir)
+  makeUnknown(logDir, 'ConfigRecord', 'version')
+  const broker = await startBroker({ dir: temporaryDir(), port: 0 })
   atEndOfTest(() => broker.close())
-  const argv = [root, `--bootstrap-server=127.0.0.1:${broker.address.port}`]
+  const argv = [logDir, `--bootstrap-server=127.0.0.1:${broker.address.port}`]
   const refused = await run('restore', ...argv)
   expect(refused).toMatchObject({
     exitStatus: 1,
@@ -226,19 +226,19 @@ it('restore asks before it does without the configs', async () => {
 })
 
 it("a producer's marker of an unknown type is a note, and ends the repairs that replay it", async () => {
-  const root = copyFixture('broker-4.1.0')
-  const dir = join(root, 'payments-0')
+  const logDir = copyFixture('broker-4.1.0')
+  const dir = join(logDir, 'payments-0')
   editBatches(dir, (batch) => {
     for (const { key } of batch.isControl ? batch.records() : []) if (key?.[3] === 1) key[3] = 99
   })
   expect(await codesOf(dir)).toContain('L18')
-  raiseMetadataVersion(root)
+  raiseMetadataVersion(logDir)
   expect(await codesOf(dir)).toEqual(['K42', 'L24'])
-  rmSync(join(root, '.kafka_cleanshutdown'))
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
   rmSync(join(dir, '00000000000000000020.index'))
   expect(await codesOf(dir)).toEqual(['I1', 'K42', 'L24'])
   const before = batchesOf(dir)
-  const copy = join(temporaryFolder(), 'payments-0')
+  const copy = join(temporaryDir(), 'payments-0')
   for (const [name = '', ...flags] of [['recover'], ['recover', '--salvage', copy], ['reindex']]) {
     const { exitStatus, text } = await run(name, dir, ...flags)
     expect(text).toContain('a newer Kafka wrote')
@@ -248,14 +248,14 @@ it("a producer's marker of an unknown type is a note, and ends the repairs that 
 })
 
 it('a config beyond the known limits is a note', async () => {
-  const root = await smallRoot({ 'compression.type': 'zstd' })
+  const logDir = await smallLogDir({ 'compression.type': 'zstd' })
   editMetadata(
-    root,
+    logDir,
     (_, value) => value.includes('zstd') && value.write('next', value.indexOf('zstd')),
   )
-  expect(await codesOf(root)).toEqual(['K34'])
-  raiseMetadataVersion(root)
-  expect(await codesOf(root)).toEqual(['K42', 'K43'])
+  expect(await codesOf(logDir)).toEqual(['K34'])
+  raiseMetadataVersion(logDir)
+  expect(await codesOf(logDir)).toEqual(['K42', 'K43'])
 })
 
 describe.each([
@@ -264,8 +264,8 @@ describe.each([
   ['attribute', 'L13', 0x80],
 ])('a batch with an unknown %s', (what, code, bits) => {
   async function withBatch(): Promise<{ root: string; dir: string; crc: number }> {
-    const root = await smallRoot({ 'cleanup.policy': 'compact' })
-    const dir = join(root, 'a-0')
+    const logDir = await smallLogDir({ 'cleanup.policy': 'compact' })
+    const dir = join(logDir, 'a-0')
     await succeeds(Append, dir, '--key=abcd', '--value=v')
     await succeeds(Append, dir, '--key=k', '--value=4')
     await succeeds(
@@ -281,22 +281,22 @@ describe.each([
       buffer.writeInt32BE(99, buffer.indexOf('abcd'))
       buffer[22] = buffer.readUInt8(22) | bits
     })
-    return { root, dir, crc: Number(batchesOf(dir)[3]) }
+    return { root: logDir, dir, crc: Number(batchesOf(dir)[3]) }
   }
 
   it('is a note only under a newer metadata.version', async () => {
-    const { root, dir } = await withBatch()
-    const lines = [[root], [root, '--deep'], [dir], [join(dir, FIRST_LOG)]]
+    const { root: logDir, dir } = await withBatch()
+    const lines = [[logDir], [logDir, '--deep'], [dir], [join(dir, FIRST_LOG)]]
     for (const argv of lines) expect(await codesOf(...argv)).toEqual([code])
-    raiseMetadataVersion(root)
+    raiseMetadataVersion(logDir)
     for (const argv of lines) expect(await codesOf(...argv)).toEqual(['K42', 'L24'])
-    if (code === 'L18') expect(await codesOf(root, '--threads=2')).toEqual(['K42', 'L24'])
+    if (code === 'L18') expect(await codesOf(logDir, '--threads=2')).toEqual(['K42', 'L24'])
   })
 
   it('is kept by every repair', async () => {
-    const { root, dir, crc } = await withBatch()
-    raiseMetadataVersion(root)
-    const copy = join(temporaryFolder(), 'a-0')
+    const { root: logDir, dir, crc } = await withBatch()
+    raiseMetadataVersion(logDir)
+    const copy = join(temporaryDir(), 'a-0')
     for (const [name = '', ...flags] of [
       ['recover', '--salvage', copy],
       ['recover', '--recovery-point=0'],

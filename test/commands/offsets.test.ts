@@ -5,9 +5,9 @@ import { parseJsonExact } from '../../src/render/json.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import { expectedBatches } from '../support/expected.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -56,9 +56,9 @@ describe('the offsets of a partition', () => {
   })
 
   it('include a partition that only seems to be empty, because its log begins with damage', async () => {
-    const root = copyFixture('broker-4.1.0')
-    writeFileSync(join(root, 'keyed-1', `${'0'.repeat(20)}.log`), Buffer.alloc(3000, 1))
-    const { stdout, stderr } = await runCommand(Offsets, [root])
+    const logDir = copyFixture('broker-4.1.0')
+    writeFileSync(join(logDir, 'keyed-1', `${'0'.repeat(20)}.log`), Buffer.alloc(3000, 1))
+    const { stdout, stderr } = await runCommand(Offsets, [logDir])
     expect(stdout).toMatch(/^keyed-1 +0 +0 +0 +0$/m)
     expect(stderr).toContain('the last segment of keyed-1 begins with damage')
   })
@@ -130,16 +130,16 @@ describe('looking', () => {
   it.each(PARTITIONS)('changes nothing in $path', async ({ path }) => {
     needLinux()
     const dir = copyFixture(path)
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     chmodSync(dir, 0o555)
     const run = await runCommand(Offsets, [dir])
     chmodSync(dir, 0o755)
     expect(run.exitStatus).toBe(0)
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   it('fails with 1 if there is no partition', async () => {
-    const run = await runCommand(Offsets, [temporaryFolder()])
+    const run = await runCommand(Offsets, [temporaryDir()])
     expect(run.exitStatus).toBe(1)
   })
 })

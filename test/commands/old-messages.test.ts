@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { crc32 } from '../../src/base/bytes/checksum.ts'
 import { logFileName } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -46,7 +46,7 @@ describe.each([
   const recordsIn = (text: string) => text.match(/record \d/g)
 
   function partition(): string {
-    const dir = join(temporaryFolder(), 'events-0')
+    const dir = join(temporaryDir(), 'events-0')
     mkdirSync(dir)
     writeFileSync(join(dir, logFileName(0n)), Buffer.concat([0, 1, 2].map(batchAt)))
     return dir
@@ -71,14 +71,14 @@ describe.each([
   test.each([[[]], [['--topic', 'events', '--partitions', '1']]])(
     'copy %j --skip-damaged has the other records',
     async (flags) => {
-      const to = join(temporaryFolder(), flags.length === 0 ? 'events-0' : 'new')
+      const to = join(temporaryDir(), flags.length === 0 ? 'events-0' : 'new')
       expect((await run(['copy', partition(), to, '--skip-damaged', ...flags])).exitStatus).toBe(3)
       expect(recordsIn((await run(['read', to])).stdout)).toEqual(kept)
     },
   )
 
   test('recover --salvage names it, as its dry run does, and copies the other records', async () => {
-    const to = join(temporaryFolder(), 'events-0')
+    const to = join(temporaryDir(), 'events-0')
     const line = ['recover', partition(), '--salvage', to, '--json']
     const planned = JSON.parse((await run([...line, '--dry-run'])).stdout) as {
       lostBytes: unknown[]

@@ -6,7 +6,7 @@ import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import type { Broker, BrokerOptions } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -79,14 +79,14 @@ describe.each(['append', 'import', 'copy', 'append of a pipe', 'import of a pipe
     rows: readonly Row[],
     ...flags: string[]
   ): Promise<CommandRun> {
-    const folder = temporaryFolder()
-    const [file, stdin] = [join(folder, 'rows.ndjson'), rows.map(lineOf).join('')]
+    const dir = temporaryDir()
+    const [file, stdin] = [join(dir, 'rows.ndjson'), rows.map(lineOf).join('')]
     writeFileSync(file, stdin)
     const argv = [...(isPipe ? [] : [file]), ...argvFor(broker), ...flags]
     if (how.startsWith('import')) return runCommand(Import, argv, { stdin })
     if (how.startsWith('append')) return runCommand(Append, [...argv, '--input=ndjson'], { stdin })
-    await runCommand(Append, [join(folder, 'dlq-0'), file, '--input=ndjson'])
-    return runCommand(Copy, argv.with(0, join(folder, 'dlq-0')))
+    await runCommand(Append, [join(dir, 'dlq-0'), file, '--input=ndjson'])
+    return runCommand(Copy, argv.with(0, join(dir, 'dlq-0')))
   }
 
   test.each<[string, Row[], Row[]]>([

@@ -20,13 +20,13 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const run = async (name: string, ...argv: string[]) => runCommand(await commandNamed(name), argv)
-const newPath = (): string => join(temporaryFolder(), 'new')
+const newPath = (): string => join(temporaryDir(), 'new')
 const valuesIn = async (...argv: string[]) => (await run('read', ...argv, '-f', '%s ')).stdout
 
 /** Each command refuses the directory before it writes, and takes the part with its flag. */
@@ -49,7 +49,7 @@ async function expectRefused(dir: string, text: string, ...flags: string[]): Pro
 
 describe('a partition that the metadata log places here', () => {
   function copyWith(...names: string[]): string {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const name of ['meta.properties', '__cluster_metadata-0', ...names])
       cpSync(join(FIXTURES, 'broker-4.1.0', name), join(dir, name), { recursive: true })
     return dir
@@ -83,7 +83,7 @@ describe('a partition that the metadata log places here', () => {
 
 test('a partition whose link leads nowhere is refused', async () => {
   needLinux()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const name of ['a-0', 'b-0']) await run('append', join(dir, name), '--value', name)
   symlinkSync(newPath(), join(dir, 'a-1'))
   await expectRefused(dir, 'a-1 cannot be read')
@@ -95,7 +95,7 @@ test.each(['a-1', `a-0/${logFileName(0n)}`])(
   'an archive in which %s is a symbolic link is refused',
   async (name) => {
     needLinux()
-    const [dir, moved, archive] = [temporaryFolder(), newPath(), `${newPath()}.tar`]
+    const [dir, moved, archive] = [temporaryDir(), newPath(), `${newPath()}.tar`]
     for (const each of ['a-0', 'a-0', 'a-1', 'b-0'])
       await run('append', join(dir, each), '--value=v', '--config=segment.bytes=100')
     renameSync(join(dir, name), moved)
@@ -130,7 +130,7 @@ describe.each(['readRecords', 'openLog'])('a loop over %s that is left early', (
 
 describe('a freely named log', () => {
   async function logsIn(...names: string[]): Promise<string> {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const name of names) await run('append', join(dir, name), '--value', name)
     return dir
   }
@@ -181,7 +181,7 @@ describe('a freely named log', () => {
 describe('a segment that is packed or renamed', () => {
   /** Three segments of ten records, and no index that would prove a loss. */
   function savedSegments(): string {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     mkdirSync(dir)
     for (const base of [0n, 10n, 20n]) {
       const batches = Array.from({ length: 10 }, (_, n) => {
@@ -211,12 +211,12 @@ describe('a segment that is packed or renamed', () => {
   })
 
   test('is also looked for in a freely named log', async () => {
-    const root = temporaryFolder()
-    await run('append', join(root, 'ledger-0'), '--value', 'v')
-    cpSync(gzipped(savedSegments(), 0n), join(root, 'outbox'), { recursive: true })
-    writeFileSync(join(root, 'outbox', 'leader-epoch-checkpoint'), '0\n0\n')
-    await expectRefused(root, '.gz looks like a log')
-    expect((await run('verify', root)).stdout).toContain('Not fully checked')
+    const logDir = temporaryDir()
+    await run('append', join(logDir, 'ledger-0'), '--value', 'v')
+    cpSync(gzipped(savedSegments(), 0n), join(logDir, 'outbox'), { recursive: true })
+    writeFileSync(join(logDir, 'outbox', 'leader-epoch-checkpoint'), '0\n0\n')
+    await expectRefused(logDir, '.gz looks like a log')
+    expect((await run('verify', logDir)).stdout).toContain('Not fully checked')
   })
 
   test('is needed only by a range that reaches it', async () => {
@@ -246,12 +246,12 @@ describe('a segment that is packed or renamed', () => {
 test('copy --topic writes nothing of a source that has lost offsets', async () => {
   const dir = copyFixture('broker-4.1.0/orders-none-0')
   rmSync(join(dir, logFileName(1350n)))
-  const root = temporaryFolder()
-  await run('append', join(root, 'replay-0'), '--value', 'earlier')
+  const logDir = temporaryDir()
+  await run('append', join(logDir, 'replay-0'), '--value', 'earlier')
   await using broker = await startBroker({
     topics: { replay: { partitions: 1, config: { 'retention.ms': '-1' } } },
   })
-  for (const to of [[root], ['-b', broker.bootstrapServers.join()]]) {
+  for (const to of [[logDir], ['-b', broker.bootstrapServers.join()]]) {
     const count = async () => Number((await run('read', ...to, '--topic=replay', '--count')).stdout)
     const before = await count()
     const line = ['copy', dir, ...to, '--topic=replay'] as const

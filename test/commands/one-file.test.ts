@@ -6,8 +6,8 @@ import { describe, expect, it, test } from 'vitest'
 import { info, verify } from '../../src/operations/index.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { isTaken } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -39,7 +39,7 @@ async function run(
 
 /** Writes files into a new directory, and returns the path of the first. */
 function saved(files: Readonly<Record<string, Buffer | string>>): string {
-  const dir = join(temporaryFolder(), 'ticket')
+  const dir = join(temporaryDir(), 'ticket')
   mkdirSync(dir)
   for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)
   return join(dir, Object.keys(files)[0] ?? '')
@@ -149,10 +149,10 @@ describe('a renamed log', () => {
 
   it('is not repaired, and its hint leads to a repair that works', async () => {
     const path = saved({ 'seg.log': LOG.subarray(0, 9000) })
-    const before = folderState(dirname(path))
+    const before = dirState(dirname(path))
     expect((await run('recover --yes', path)).exitStatus).not.toBe(0)
     const { stdout } = await run('verify', path)
-    expect(folderState(dirname(path))).toEqual(before)
+    expect(dirState(dirname(path))).toEqual(before)
     const [, dir = '', file = ''] = /"kafkats recover (\S+)".* as (\S+)/.exec(stdout) ?? []
     cpSync(path, join(dirname(path), file))
     expect((await run('recover --yes', join(dirname(path), dir))).exitStatus).toBe(0)

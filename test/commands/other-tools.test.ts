@@ -6,11 +6,11 @@ import Dump from '../../src/commands/dump.ts'
 import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
 test('--skip-record-metadata leaves of each record what kafka-dump-log.sh does', async () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await runCommand(
     Append,
     [dir, ...shellWords('-Z -K : -H h=1 --producer-id 7 --transactional --commit')],
@@ -49,18 +49,18 @@ test.each([
 ])(
   'append %s writes %j as kcat does, or notes that it does not',
   async (flags, input, records, note) => {
-    const [root, file] = [temporaryFolder(), join(temporaryFolder(), 'input')]
+    const [logDir, file] = [temporaryDir(), join(temporaryDir(), 'input')]
     writeFileSync(file, input)
     expectNote(
-      (await runCommand(Append, [root, file, '-t', 'users', ...shellWords(flags)])).stderr,
+      (await runCommand(Append, [logDir, file, '-t', 'users', ...shellWords(flags)])).stderr,
       note,
     )
-    expect((await runCommand(Read, [root, '--template', '%p %k=%s,'])).stdout).toBe(records)
+    expect((await runCommand(Read, [logDir, '--template', '%p %k=%s,'])).stdout).toBe(records)
   },
 )
 
 test('append -P reads lines from stdin, and needs -l to split a file at -K', async () => {
-  const [dir, file] = [join(temporaryFolder(), 'users-0'), join(temporaryFolder(), 'input')]
+  const [dir, file] = [join(temporaryDir(), 'users-0'), join(temporaryDir(), 'input')]
   writeFileSync(file, 'a:1\n')
   const refused = await runCommand(Append, [dir, file, '-P', '-K:'])
   expect([refused.exitStatus, refused.stderr]).toEqual([2, expect.stringContaining('-l makes')])

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { findAlias, findHint } from '../../src/cli/flags/spellings.ts'
 import Append from '../../src/commands/append.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { commandNames, ROOT } from '../support/shown-commands.ts'
 
@@ -43,11 +43,11 @@ test.each(commandNames().filter((name) => !name.startsWith('completion')))(
 test.each([['.', '--topic=orders', '--partitions=1'], ['orders-0'], ['kafka/orders-0']])(
   "append to %s in Redpanda's directory names Redpanda",
   async (path, ...flags) => {
-    const root = temporaryFolder()
-    const append = () => runCommand(Append, [join(root, path), ...flags, '--value=x'])
-    mkdirSync(join(root, 'kafka/orders/0_14'), { recursive: true })
+    const logDir = temporaryDir()
+    const append = () => runCommand(Append, [join(logDir, path), ...flags, '--value=x'])
+    mkdirSync(join(logDir, 'kafka/orders/0_14'), { recursive: true })
     expect((await append()).stderr).not.toContain('Redpanda')
-    writeFileSync(join(root, 'kafka/orders/0_14/0-1-v1.log'), '')
+    writeFileSync(join(logDir, 'kafka/orders/0_14/0-1-v1.log'), '')
     const { stderr, exitStatus } = await append()
     expect(stderr).toContain('belongs to Redpanda')
     expect(exitStatus).toBe(0)

@@ -1,17 +1,17 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { parseFirstTopic } from '../../src/cli/flags/parse.ts'
+import { parseInitialTopic } from '../../src/cli/flags/parse.ts'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import PartitionOf from '../../src/commands/partition-of.ts'
 import { startBroker, startCluster } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 test('a command refuses more partitions than its limit, and names that', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const flags = ['--topic=t', '--partitions=10001']
   const runs = [
     await runCommand(Append, [dir, ...flags, '--input=batches']),
@@ -24,14 +24,14 @@ test('a command refuses more partitions than its limit, and names that', async (
 })
 
 test('the broker, which names its limit, gets any count of serve --topic', async () => {
-  const { name, partitions } = parseFirstTopic('t:1000000000')
+  const { name, partitions } = parseInitialTopic('t:1000000000')
   await expect(startBroker({ topics: { [name]: { partitions } } })).rejects.toMatchObject({
     hint: expect.stringContaining('10000') as unknown,
   })
 })
 
 test('a log with a large number in its name does not give its topic so many partitions', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await runCommand(Append, [join(dir, 'log-10002'), '--value=x'])
   const { exitStatus, stderr } = await runCommand(Append, [dir, '--topic=log', '--value=x'])
   expect([exitStatus, readdirSync(dir)]).toEqual([2, ['log-10002']])

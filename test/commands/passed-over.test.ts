@@ -20,14 +20,14 @@ import * as operations from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Source } from '../../src/sources/locate/source.ts'
 import { logFileName, MIRROR_NAME } from '../../src/storage/index.ts'
-import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
+import { lookingLines, lookingLogDirLines } from '../support/command-lines.ts'
 import { CountingFileSystem } from '../support/counting-file-system.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { needLinux } from '../support/linux.ts'
 import { EXHAUSTIVE, partOfRow, skipUnlessTaken } from '../support/part.ts'
-import { commandNamed, rootWith } from '../support/readers.ts'
+import { commandNamed, logDirWith } from '../support/readers.ts'
 import { zipOf } from '../support/remote/made-zip.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
@@ -57,7 +57,7 @@ function put(dir: string, files: Files): string {
 }
 
 function tarOf(files: Files): Buffer {
-  const [cwd, file] = [put(temporaryFolder(), files), join(temporaryFolder(), 'a.tar')]
+  const [cwd, file] = [put(temporaryDir(), files), join(temporaryDir(), 'a.tar')]
   createSync({ cwd, file }, Object.keys(files))
   return readFileSync(file)
 }
@@ -120,7 +120,7 @@ const partitionsIn = (dir: string): string => {
   cpSync(copyFixture(`broker-4.1.0/${PARTITION}`), join(dir, PARTITION), { recursive: true })
   return dir
 }
-const logDirectoryIn = (dir: string): string => rootWith(dir, [PARTITION])
+const logDirectoryIn = (dir: string): string => logDirWith(dir, [PARTITION])
 
 /** How the directory is made, what is named of it, and where the entry lies. */
 const PLACES: readonly [place: string, make: (dir: string) => string, string, string][] = [
@@ -151,7 +151,7 @@ async function followed(note = '') {
 
 /** Every command that reads a partition or a log directory. */
 function linesOver(named: string, isPartition: boolean): readonly (readonly string[])[] {
-  const at = (name: string): string => join(temporaryFolder(), name)
+  const at = (name: string): string => join(temporaryDir(), name)
   const ofBoth = [
     ['copy', named, at('copy')],
     ['copy', named, at('copy'), '--topic=keyed', '--partitions=1'],
@@ -172,12 +172,12 @@ function linesOver(named: string, isPartition: boolean): readonly (readonly stri
     ]
   }
   return [
-    ...lookingRootLines(named),
+    ...lookingLogDirLines(named),
     ['topics', named, '--topic=keyed'],
     ['metadata', named],
     ['dump', named],
     ['dump-index', named],
-    ['diff', named, partitionsIn(temporaryFolder())],
+    ['diff', named, partitionsIn(temporaryDir())],
     ['stream', named, '--topic=keyed', '--to=-'],
     ['retain', named, '--config=retention.ms=1000', '--dry-run'],
     ['erase', named, '--topic=keyed', '--offset=2', '--dry-run'],
@@ -190,7 +190,7 @@ describe.each(PLACES)('in %s', (place, make, namedPart, part) => {
   const row = PLACES.findIndex(([name]) => name === place)
   const isPartition = namedPart === PARTITION
   function scene(files: Files): string {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     make(dir)
     put(join(dir, part), files)
     return join(dir, namedPart)
@@ -219,7 +219,7 @@ describe.each(PLACES)('in %s', (place, make, namedPart, part) => {
 
   test('each function of the library gives the note to onNote', async () => {
     const named = scene({ [`${FIRST}.gz`]: gzipSync(segmentAt(0n)) })
-    const output = join(temporaryFolder(), 'records.ndjson')
+    const output = join(temporaryDir(), 'records.ndjson')
     const calls: ((options: { onNote: (text: string) => void }) => Promise<unknown>)[] = [
       (options) => operations.exportRecords(named, { ...options, output }),
       async (options) => {
@@ -283,47 +283,47 @@ test.each<[string, () => string]>([
     'an archive, beside its partitions',
     () => {
       const files = { [`data/orders-0/${FIRST}`]: segmentAt(0n, 'read'), ...SAVED }
-      return join(put(temporaryFolder(), { 'a.tgz': gzipSync(tarOf(files)) }), 'a.tgz')
+      return join(put(temporaryDir(), { 'a.tgz': gzipSync(tarOf(files)) }), 'a.tgz')
     },
   ],
   [
     'an archive, inside a partition',
     () => {
       const files = { ...ORDERS, [`orders-0/${LATER}.gz`]: gzipSync(SEGMENT) }
-      return join(put(temporaryFolder(), { 'a.zip': zipped(files) }), 'a.zip')
+      return join(put(temporaryDir(), { 'a.zip': zipped(files) }), 'a.zip')
     },
   ],
   [
     'a directory of gzipped segments',
     () =>
-      put(temporaryFolder(), {
+      put(temporaryDir(), {
         [`${FIRST}.gz`]: gzipSync(segmentAt(0n, 'read')),
         [`${LATER}.zip`]: zipped({ [LATER]: SEGMENT }),
       }),
   ],
   [
     'a directory of gzipped partitions',
-    () => put(temporaryFolder(), { [`a-0/${FIRST}.gz`]: gzipSync(OWN), ...SAVED }),
+    () => put(temporaryDir(), { [`a-0/${FIRST}.gz`]: gzipSync(OWN), ...SAVED }),
   ],
   [
     'a gzipped partition of a log directory',
-    () => put(logDirectoryIn(temporaryFolder()), { [`a-0/${LATER}.gz`]: gzipSync(SEGMENT) }),
+    () => put(logDirectoryIn(temporaryDir()), { [`a-0/${LATER}.gz`]: gzipSync(SEGMENT) }),
   ],
   [
     "a directory that a segment with Kafka's name makes a partition",
-    () => put(temporaryFolder(), { [FIRST]: OWN, [`kafka/data/a-0/${LATER}`]: SEGMENT }),
+    () => put(temporaryDir(), { [FIRST]: OWN, [`kafka/data/a-0/${LATER}`]: SEGMENT }),
   ],
   [
     'a partition whose segment is shorter than its twin',
     () => {
       const first = segmentAt(0n, 'read')
       const twin = gzipSync(Buffer.concat([first, SEGMENT]))
-      return put(temporaryFolder(), { [`a-0/${FIRST}`]: first, [`a-0/${FIRST}.gz`]: twin })
+      return put(temporaryDir(), { [`a-0/${FIRST}`]: first, [`a-0/${FIRST}.gz`]: twin })
     },
   ],
   [
     'a partition, although its gzip is damaged',
-    () => put(temporaryFolder(), { ...ORDERS, 'orders-0/a.gz': gzipSync(SEGMENT).subarray(0, -3) }),
+    () => put(temporaryDir(), { ...ORDERS, 'orders-0/a.gz': gzipSync(SEGMENT).subarray(0, -3) }),
   ],
 ])('a log in %s is named', async (_, make) => {
   const { stdout, stderr, exitStatus } = await kafkats([
@@ -343,14 +343,14 @@ describe.each(['.snapshot/daily.0', '.zfs/snapshot/monday', '.Trash-1000/files']
   const deleted = { [`${aside}/deleted-0/${LATER}`]: SEGMENT }
 
   test('with a topic that was deleted since is no part of a directory', async () => {
-    const dir = put(temporaryFolder(), { ...ORDERS, ...deleted })
+    const dir = put(temporaryDir(), { ...ORDERS, ...deleted })
     const { stdout, stderr, exitStatus } = await kafkats(['read', dir, '--count'])
     expect([stdout, exitStatus, notesIn(stderr).length]).toEqual(['1\n', 0, 1])
     expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
   })
 
   test('is a directory like any other if it is named', async () => {
-    const dir = join(temporaryFolder(), aside)
+    const dir = join(temporaryDir(), aside)
     put(dir, { ...ORDERS, [`old/deleted-0/${LATER}`]: SEGMENT })
     expect((await kafkats(['read', dir, '--count'])).exitStatus).toBe(2)
   })
@@ -410,7 +410,7 @@ describe('a renamed segment with a damaged beginning', () => {
       ['seg1', 3],
       [FIRST, 2],
     ] as const) {
-      const dir = put(temporaryFolder(), { [first]: bytesAt(0n), seg2: harm(bytesAt(450n)) })
+      const dir = put(temporaryDir(), { [first]: bytesAt(0n), seg2: harm(bytesAt(450n)) })
       const { exitStatus, stderr } = await kafkats(['read', dir, '--count'])
       expect([exitStatus, stderr]).toEqual([status, expect.stringContaining('seg2')])
     }
@@ -422,7 +422,7 @@ describe('a renamed segment with a damaged beginning', () => {
       join(FIXTURES, 'broker-4.1.0/orders-none-0', FIRST.replace('log', 'index')),
     )
     for (const first of ['seg1', FIRST]) {
-      const dir = put(temporaryFolder(), { [first]: bytesAt(0n), capture, index, README: TEXT })
+      const dir = put(temporaryDir(), { [first]: bytesAt(0n), capture, index, README: TEXT })
       expect(await kafkats(['read', dir, '--count'])).toMatchObject({
         exitStatus: 0,
         stdout: '450\n',
@@ -439,7 +439,7 @@ test('what is named too is not left out', async () => {
     [`outbox/${FIRST}`]: OWN,
     'orders-0/a.gz': gzipSync(SEGMENT),
   }
-  const dir = put(temporaryFolder(), files)
+  const dir = put(temporaryDir(), files)
   const paths = ['.', 'saved', 'outbox', 'orders-0/a.gz'].map((name) => join(dir, name))
   expect(notesIn((await kafkats(['read', ...paths, '--count'])).stderr)).toEqual([])
 })
@@ -450,7 +450,7 @@ test('the command for many segments is short, and takes no twin', async () => {
   const files = names.map(
     (base) => [`a-0/${logFileName(base)}.gz`, gzipSync(segmentAt(base))] as const,
   )
-  const dir = put(temporaryFolder(), { ...Object.fromEntries(files), [`a-0/${FIRST}`]: OWN })
+  const dir = put(temporaryDir(), { ...Object.fromEntries(files), [`a-0/${FIRST}`]: OWN })
   const [note] = notesIn((await kafkats(['read', dir, '--count', '--skip-damaged'])).stderr)
   expect(note).toContain('/*.log.gz" reads them')
   expect((await followed(note)).stdout).toBe(`${HIDDEN}\n`.repeat(200))
@@ -462,7 +462,7 @@ test('the command for many segments is short, and takes no twin', async () => {
 
 test('what kafkats cannot look into is named with the reason', async () => {
   const noise = createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16))
-  const dir = put(temporaryFolder(), {
+  const dir = put(temporaryDir(), {
     ...ORDERS,
     [`orders-0/${LATER}.zst`]: Buffer.from('28b52ffd0000', 'hex'),
     'large.tar': tarOf({ heap: noise.update(Buffer.alloc(5_000_000)), [LATER]: SEGMENT }),
@@ -481,7 +481,7 @@ test.each([
   ['450.log.zst', 1],
   ['server.log.zst', 0],
 ])('%s is judged by its name, and its command stays on one line', async (name, count) => {
-  const dir = put(temporaryFolder(), { ...ORDERS, [name]: Buffer.from('28b52ffd0000', 'hex') })
+  const dir = put(temporaryDir(), { ...ORDERS, [name]: Buffer.from('28b52ffd0000', 'hex') })
   const { stderr } = await runCommand(await commandNamed('read'), [dir], { columns: 30 })
   expect(stderr.match(/"zstd -dc .* \| kafkats read -"/g) ?? []).toHaveLength(count)
 })
@@ -491,12 +491,12 @@ test.each(['suspect.log', `${FIRST}.gz`])(
   async (name) => {
     const segment = { [name]: name.endsWith('.gz') ? gzipSync(OWN) : OWN }
     for (const below of ['a', 'a/b', 'a/b/c']) {
-      const dir = put(temporaryFolder(), segment)
+      const dir = put(temporaryDir(), segment)
       logDirectoryIn(join(dir, below))
       const { stderr, exitStatus } = await kafkats(['verify', dir])
       expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(join(dir, below))])
     }
-    const dir = put(temporaryFolder(), { ...segment, ...OTHERS['a backup of a repair']?.() })
+    const dir = put(temporaryDir(), { ...segment, ...OTHERS['a backup of a repair']?.() })
     expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
   },
 )
@@ -508,7 +508,7 @@ test('a healthy log directory is searched without a call of the file system', ()
   })
   source.logs()
   const before = counting.calls.length
-  source.notePassedOver()
+  source.noteSkippedEntries()
   expect(counting.calls.slice(before)).toEqual([])
 })
 
@@ -522,7 +522,7 @@ describe('a guess about which files are one log', () => {
     ['orders-0', {}, 0],
     ['events', { 'leader-epoch-checkpoint': Buffer.from('0\n0\n') }, 0],
   ])("is said for Kafka's names in %s unless that confirms it", async (name, beside, count) => {
-    const dir = put(join(temporaryFolder(), name), { ...files, ...beside })
+    const dir = put(join(temporaryDir(), name), { ...files, ...beside })
     for (const paths of [[dir], Object.keys(files).map((file) => join(dir, file))]) {
       for (const command of ['read', 'export', 'verify', 'transactions', 'offsets']) {
         const { stderr } = await kafkats([command, ...paths])
@@ -541,7 +541,7 @@ describe('a guess about which files are one log', () => {
       const archives = names.map(
         (name, n) => [`${n}.${suffix}`, pack({ [name]: segmentAt(BigInt(n)) })] as const,
       )
-      const dir = put(temporaryFolder(), Object.fromEntries(archives))
+      const dir = put(temporaryDir(), Object.fromEntries(archives))
       const { stderr } = await kafkats(['read', ...archives.map(([name]) => join(dir, name))])
       expect(stderr.match(APART) ?? [], stderr).toHaveLength(count)
     }
@@ -553,16 +553,16 @@ describe('what a mirror has recorded', () => {
   const LOSS = /the mirror has lost offsets 900000 to 900000 of keyed-0/g
 
   function mirrorWithGaps(): string {
-    const root = put(logDirectoryIn(temporaryFolder()), { [MIRROR_NAME]: Buffer.from('{}') })
+    const logDir = put(logDirectoryIn(temporaryDir()), { [MIRROR_NAME]: Buffer.from('{}') })
     const lost = { partition: 0, firstOffset: 900_000n, lastOffset: 900_000n, timestamp: 1 }
-    changeStored(root, 'keyed', { lastGapTimestamp: 2, lostOffsets: [lost] })
-    return root
+    changeStored(logDir, 'keyed', { lastGapTimestamp: 2, lostOffsets: [lost] })
+    return logDir
   }
 
   test('is said once by each command that takes its records', async () => {
-    const root = mirrorWithGaps()
+    const logDir = mirrorWithGaps()
     const taking = ['read', 'export', 'copy', 'adopt', 'stream']
-    const lines = [...linesOver(root, false), ['read', join(root, PARTITION)]]
+    const lines = [...linesOver(logDir, false), ['read', join(logDir, PARTITION)]]
     for (const line of lines.filter(([name]) => name !== 'groups' && name !== 'metadata')) {
       const { output } = await kafkats(line)
       const text = output.replaceAll('The mirror', 'the mirror')
@@ -572,10 +572,10 @@ describe('what a mirror has recorded', () => {
   })
 
   test('is not said of another topic, or of a segment that is back', async () => {
-    const root = put(mirrorWithGaps(), ORDERS)
-    expect((await kafkats(['read', root, '--topic=orders'])).stderr).not.toContain('mirror')
-    put(root, { [`${PARTITION}/${LATER}`]: SEGMENT })
+    const logDir = put(mirrorWithGaps(), ORDERS)
+    expect((await kafkats(['read', logDir, '--topic=orders'])).stderr).not.toContain('mirror')
+    put(logDir, { [`${PARTITION}/${LATER}`]: SEGMENT })
     for (const command of ['verify', 'info'])
-      expect((await kafkats([command, root])).output).not.toMatch(/has lost offsets/)
+      expect((await kafkats([command, logDir])).output).not.toMatch(/has lost offsets/)
   })
 })

@@ -12,13 +12,13 @@ import {
   snapshotFileName,
 } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const SEGMENT_BYTES = 16_384
 const ACTIVE = logFileName(10n)
-const out = (name: string): string => join(temporaryFolder(), name)
+const out = (name: string): string => join(temporaryDir(), name)
 const run = async ([name = '', ...argv]: readonly string[]) =>
   runCommand(await commandNamed(name), argv)
 
@@ -117,8 +117,8 @@ describe('the size of a preallocated log', () => {
     ['retain', '', ...LIMIT, '--topic', 'orders', '--json'],
     ['retain', '', ...LIMIT, '--topic', 'orders'],
   ])('is that of its batches in %s %s %s', async (name, path, ...flags) => {
-    const sizesIn = async (root: string) =>
-      (await run([name, join(root, path), ...flags])).output.replace(/\s+/g, ' ').match(SIZES)
+    const sizesIn = async (logDir: string) =>
+      (await run([name, join(logDir, path), ...flags])).output.replace(/\s+/g, ' ').match(SIZES)
     const [trimmed, preallocated] = pair()
     const expected = await sizesIn(trimmed)
     expect(expected).not.toBeNull()
@@ -137,10 +137,10 @@ describe('the size of a preallocated log', () => {
     ['a size', 8],
   ])('is that of its batches after damage to %s', async (_, position) => {
     const sizes = []
-    for (const root of pair()) {
-      const path = join(root, 'orders-0', ACTIVE)
+    for (const logDir of pair()) {
+      const path = join(logDir, 'orders-0', ACTIVE)
       writeFileSync(path, readFileSync(path).fill(0xff, position, position + 1))
-      const { stdout, exitStatus } = await run(['stats', join(root, 'orders-0'), '--json'])
+      const { stdout, exitStatus } = await run(['stats', join(logDir, 'orders-0'), '--json'])
       sizes.push([exitStatus, /"bytes": ?(\d+)/.exec(stdout)?.[1]])
     }
     expect(sizes).toEqual([
@@ -179,11 +179,18 @@ test.each([
 ])(
   'a read exits with %i for a segment of %i bytes, if the topic has %s and its broker was %s',
   async (status, size, config, end) => {
-    const root = out('data')
-    await run(['adopt', join(FIXTURES, 'broker-4.1.0/keyed-0'), '--into', root, '--config', config])
-    truncateSync(join(root, 'keyed-0', logFileName(0n)), size)
-    if (end === 'killed') rmSync(join(root, '.kafka_cleanshutdown'))
-    expect((await run(['read', root, '--count'])).exitStatus).toBe(status)
+    const logDir = out('data')
+    await run([
+      'adopt',
+      join(FIXTURES, 'broker-4.1.0/keyed-0'),
+      '--into',
+      logDir,
+      '--config',
+      config,
+    ])
+    truncateSync(join(logDir, 'keyed-0', logFileName(0n)), size)
+    if (end === 'killed') rmSync(join(logDir, '.kafka_cleanshutdown'))
+    expect((await run(['read', logDir, '--count'])).exitStatus).toBe(status)
   },
 )
 

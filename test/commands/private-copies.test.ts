@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import BenchWrite from '../../src/commands/bench/write.ts'
 import { runCommand } from '../support/run-command.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { runLine } from '../support/readers.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
@@ -30,7 +30,7 @@ function isOpen(path: string, who: number): boolean {
 /** A directory with `data/orders-0`, in which a command has changed the modes. */
 function changed(change: string): string {
   needLinux()
-  const top = temporaryFolder()
+  const top = temporaryDir()
   cpSync(join(FIXTURES, 'broker-4.1.0/orders-none-0'), join(top, 'data/orders-0'), {
     recursive: true,
   })

@@ -8,7 +8,7 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { readRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, logical, SchemaLog } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -40,7 +40,7 @@ function event([type, json]: Field, others: readonly object[] = []): string {
 }
 
 async function logOf(lines: readonly string[], ...flags: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   expect(await runCommand(Append, [dir, ...flags], { stdin: lines.join('\n') })).toMatchObject({
     exitStatus: 0,
   })
@@ -51,8 +51,8 @@ const connectLog = (...fields: Field[]): Promise<string> => logOf(fields.map((it
 
 /** Each field gets a schema and two records, because the loop decodes only the second. */
 async function avroLog(...fields: Field[]): Promise<[dir: string, schemas: string]> {
-  const schemas = temporaryFolder()
-  const dir = join(temporaryFolder(), 't-0')
+  const schemas = temporaryDir()
+  const dir = join(temporaryDir(), 't-0')
   for (const [index, [at, json]] of fields.entries()) {
     const file = join(schemas, `${index + 1}.avsc`)
     writeFileSync(file, JSON.stringify(avroRecord({ at })))
@@ -77,7 +77,7 @@ async function refusal(where: string, ...words: string[]): Promise<string> {
 async function exported(
   ...words: string[]
 ): Promise<{ output: string; column: unknown; values: unknown[] }> {
-  const path = join(temporaryFolder(), 'a.parquet')
+  const path = join(temporaryDir(), 'a.parquet')
   const output = await succeeds(Export, ...words, '-o', path)
   const file = new Uint8Array(readFileSync(path)).buffer
   const metadata = parquetMetadata(file)
@@ -371,7 +371,7 @@ describe('the decoder debezium', () => {
   }
 
   test('refuses rows from before a TRUNCATE', async () => {
-    const dir = await changes(join(temporaryFolder(), 't-0'), ['1', 1], [null, 2], ['2', 3])
+    const dir = await changes(join(temporaryDir(), 't-0'), ['1', 1], [null, 2], ['2', 3])
     const { stdout, stderr, exitStatus } = await table(dir)
     expect(stderr).toMatch(/^Error: the table was truncated at offset 1 .*\n.* --offset 2 /)
     expect([stdout, exitStatus]).toEqual(['', 1])
@@ -384,12 +384,12 @@ describe('the decoder debezium', () => {
   })
 
   test.each([0, 1])('finds a TRUNCATE in partition %d of two', async (partition) => {
-    const root = temporaryFolder()
-    await changes(join(root, `t-${partition}`), [null, 2])
-    await changes(join(root, `t-${1 - partition}`), ['1', 1], ['2', 2])
-    const { stderr, exitStatus } = await table(root)
+    const logDir = temporaryDir()
+    await changes(join(logDir, `t-${partition}`), [null, 2])
+    await changes(join(logDir, `t-${1 - partition}`), ['1', 1], ['2', 2])
+    const { stderr, exitStatus } = await table(logDir)
     expect(exitStatus).toBe(1)
     const flag = /--timestamp \d+/.exec(stderr)?.[0].split(' ') ?? []
-    expect(await table(root, ...flag)).toMatchObject({ stdout: '1', exitStatus: 0 })
+    expect(await table(logDir, ...flag)).toMatchObject({ stdout: '1', exitStatus: 0 })
   })
 })

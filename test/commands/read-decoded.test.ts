@@ -9,14 +9,14 @@ import Read from '../../src/commands/read.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 type Part = Buffer | null
 
 function partition(
   ...records: readonly { key?: Part; value: Part; headers?: Record<string, Buffer> }[]
 ): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { now: () => 1000n })
   const builder = new BatchBuilder()
   for (const { key = null, value, headers = {} } of records) {
@@ -106,14 +106,14 @@ describe('numbers and texts', () => {
 })
 
 describe('schemas', () => {
-  const folder = temporaryFolder()
-  mkdirSync(join(folder, 'ids'))
-  writeFileSync(join(folder, 'order.avsc'), JSON.stringify(AVRO_SCHEMA))
-  writeFileSync(join(folder, 'ids/5.avsc'), JSON.stringify(AVRO_SCHEMA))
-  writeFileSync(join(folder, 'shop.proto'), PROTO)
-  const { root } = protobuf.parse(PROTO, { keepCase: true })
+  const directory = temporaryDir()
+  mkdirSync(join(directory, 'ids'))
+  writeFileSync(join(directory, 'order.avsc'), JSON.stringify(AVRO_SCHEMA))
+  writeFileSync(join(directory, 'ids/5.avsc'), JSON.stringify(AVRO_SCHEMA))
+  writeFileSync(join(directory, 'shop.proto'), PROTO)
+  const { root: logDir } = protobuf.parse(PROTO, { keepCase: true })
   const encoded = (name: string, message: object): Buffer =>
-    Buffer.from(root.lookupType(name).encode(message).finish())
+    Buffer.from(logDir.lookupType(name).encode(message).finish())
   const guid = Buffer.from('010123456789abcdef0123456789abcdef', 'hex')
   let server: Server
   let registry = ''
@@ -166,8 +166,8 @@ describe('schemas', () => {
     const all = { found: [ORDER, ORDER, ORDER], stderr: '' }
     expect(await avroOf('--schema-registry', registry)).toEqual(all)
     expect(asked).toHaveLength(2)
-    expect(await avroOf('--value-schema', join(folder, 'order.avsc'))).toEqual(all)
-    const byId = await avroOf('--value-schema', join(folder, 'ids'))
+    expect(await avroOf('--value-schema', join(directory, 'order.avsc'))).toEqual(all)
+    const byId = await avroOf('--value-schema', join(directory, 'ids'))
     expect(byId.found.filter((value) => value === ORDER)).toHaveLength(2)
     expect(byId.stderr).toContain('has no schema with the id 01234567-')
     const where = await avroOf('--schema-registry', registry, '--where', 'price = 9.99', '-n', '1')
@@ -186,7 +186,7 @@ describe('schemas', () => {
   })
 
   test('a .proto file and what it imports, of the same package and twice too', async () => {
-    const schemas = join(temporaryFolder(), 'schemas')
+    const schemas = join(temporaryDir(), 'schemas')
     mkdirSync(join(schemas, 'shop'), { recursive: true })
     const head = 'syntax = "proto3"; package shop;'
     const files = {
@@ -209,7 +209,7 @@ describe('schemas', () => {
     ['protobuf', 'order.proto', 'message {'],
     ['protobuf', 'order.proto#Other', 'syntax = "proto3"; message Order { string id = 1; }'],
   ])('%s refuses a mistake in %s before it reads', async (decoder, name, text) => {
-    const path = join(temporaryFolder(), name)
+    const path = join(temporaryDir(), name)
     writeFileSync(path.replace(/#.*/, ''), text)
     const argv = [partition({ value: null }), '--value-decoder', decoder, '--value-schema', path]
     const run = await runCommand(Read, argv)
@@ -220,7 +220,7 @@ describe('schemas', () => {
   test('unions of numbers and of records, which JavaScript cannot tell apart', async () => {
     const record = (name: string) => ({ type: 'record', name, fields: [{ name, type: 'int' }] })
     const schema = { type: 'array', items: ['int', 'double', record('a'), record('b'), 'null'] }
-    const path = join(temporaryFolder(), 'union.avsc')
+    const path = join(temporaryDir(), 'union.avsc')
     writeFileSync(path, JSON.stringify(schema))
     const type = avro.Type.forSchema(schema as unknown as avro.Schema, { wrapUnions: 'always' })
     const items = [{ int: 1 }, { double: 0.5 }, { b: { b: 2 } }, null]
@@ -247,7 +247,7 @@ describe('schemas', () => {
       },
     )
     const plain = partition({ value: encoded('shop.Order', { id: 7, customer: { name: 'Ada' } }) })
-    const schema = `${join(folder, 'shop.proto')}#shop.Order`
+    const schema = `${join(directory, 'shop.proto')}#shop.Order`
     expect(await values(plain, '--value-decoder', 'protobuf', '--value-schema', schema)).toEqual({
       found: ['{"lines":[],"id":7,"customer":{"name":"Ada"}}'],
       stderr: '',
@@ -262,7 +262,7 @@ describe('schemas', () => {
 })
 
 test('a decoder of one’s own', async () => {
-  const path = join(temporaryFolder(), 'mine.mjs')
+  const path = join(temporaryDir(), 'mine.mjs')
   writeFileSync(
     path,
     'export default (bytes, { topic, part }) => ({ topic, part, size: bytes.length })',
@@ -282,7 +282,7 @@ test.each([
 })
 
 test('a decoder that waits only for some keys and values keeps the order of the records', async () => {
-  const module = join(temporaryFolder(), 'decoder.mjs')
+  const module = join(temporaryDir(), 'decoder.mjs')
   writeFileSync(
     module,
     `export default (b) => b[0] === 3 ? Promise.reject('no') : b[0] % 2 ? Promise.resolve(b[0]) : b[0]`,

@@ -11,7 +11,7 @@ import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -26,13 +26,13 @@ const written = (name: string): string => fixture(`written/${name}.ndjson`)
 const schemaFlag = (name: string): string => `--value-schema '${fixture(name)}'`
 
 /** A partition with what a real library has written. */
-async function partition(topic: string, dir = join(temporaryFolder(), 't-0')): Promise<string> {
+async function partition(topic: string, dir = join(temporaryDir(), 't-0')): Promise<string> {
   await succeeds(Append, dir, written(topic), '--input=ndjson', '--encoding=base64')
   return dir
 }
 
 async function partitionOf(stdin: string, ...flags: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   expect(await runCommand(Append, [dir, ...flags], { stdin })).toMatchObject({ exitStatus: 0 })
   return dir
 }
@@ -40,7 +40,7 @@ async function partitionOf(stdin: string, ...flags: string[]): Promise<string> {
 const ofHex = (lines: string): Promise<string> => partitionOf(lines, '-K:', '--encoding=hex')
 
 function file(name: string, content: string | Buffer): string {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, content)
   return path
 }
@@ -72,7 +72,7 @@ async function values(dir: string, flags: string): Promise<unknown[]> {
 }
 
 async function parquet(dir: string, flags: string): Promise<ArrayBuffer> {
-  const output = join(temporaryFolder(), 'out.parquet')
+  const output = join(temporaryDir(), 'out.parquet')
   await run(Export, dir, `${flags} --output '${output}'`)
   return new Uint8Array(readFileSync(output)).buffer
 }
@@ -225,7 +225,7 @@ describe('Kafka Connect', () => {
       dir,
       '--value-decoder=connect',
       '-o',
-      join(temporaryFolder(), 'a.parquet'),
+      join(temporaryDir(), 'a.parquet'),
     ])
     expect([stderr, exitStatus]).toEqual([expect.stringContaining('1.005 does not fit'), 1])
   })
@@ -289,7 +289,7 @@ describe('MirrorMaker', () => {
   test('the library takes the option decoder', async () => {
     const dir = await partition('heartbeats')
     const expected = { key: { targetClusterAlias: 'west' }, value: { timestamp: START } }
-    const output = join(temporaryFolder(), 'out.ndjson')
+    const output = join(temporaryDir(), 'out.ndjson')
     await exportRecords(dir, { decoder: 'heartbeats', output })
     const records = pairsOf(readFileSync(output, 'utf8'))
     for await (const record of readRecords(dir, { decoder: 'heartbeats' })) records.push(record)
@@ -324,7 +324,7 @@ describe('AWS Glue', () => {
       ])
     await expectUndecoded(
       dir,
-      `--value-decoder ${format} --value-schema '${temporaryFolder()}'`,
+      `--value-decoder ${format} --value-schema '${temporaryDir()}'`,
       GLUE_ID,
     )
   })
@@ -477,15 +477,15 @@ describe('a search that finds nothing', () => {
       '--header-decoder kafka_dlt-original-offset=long',
     ],
   ])('in %s with %s names %s once, which helps', async (topic, filter, hint) => {
-    const root = temporaryFolder()
-    for (const name of ['t-0', 't-1']) await partition(topic, join(root, name))
+    const logDir = temporaryDir()
+    for (const name of ['t-0', 't-1']) await partition(topic, join(logDir, name))
     for (const [command, flag] of [
       [Read, '--count'],
       [Export, '--format csv'],
       [Erase, '--dry-run'],
     ] as const) {
       const { output, exitStatus } = await runCommand(command, [
-        root,
+        logDir,
         ...`--topic t ${filter} ${flag}`.split(' '),
       ])
       expect(output.split(`try ${hint}`)).toHaveLength(2)
@@ -494,7 +494,7 @@ describe('a search that finds nothing', () => {
       const leavesKey = command === Erase && filter.startsWith('--key')
       expect(exitStatus !== 0).toBe(isUntried || leavesKey)
     }
-    expect(await run(Read, root, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
+    expect(await run(Read, logDir, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
   })
 
   test.each([

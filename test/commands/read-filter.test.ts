@@ -7,7 +7,7 @@ import { COMPRESSION_TYPES, type CompressionType } from '../../src/records/compr
 import { Log } from '../../src/storage/log/log.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const PAYMENTS = [`${FIXTURES}/broker-4.1.0`, '--topic', 'payments']
 
@@ -58,7 +58,7 @@ async function offsets(argv: readonly string[]): Promise<string> {
 }
 
 describe.each(COMPRESSION_TYPES)('records of a partition with %s', (compressionType) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   append(dir, 1000n, ORDERS, compressionType)
   test.each([
     [['--key', 'a'], '0 2'],
@@ -121,7 +121,7 @@ test('a count is the number of lines, by producer and transaction too', async ()
 })
 
 test('batches are those that hold a selected record', async () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   for (const key of ['a', 'b', 'a']) append(dir, 1000n, [{ key, value: 'v' }])
   const { stdout } = await runCommand(Read, [dir, '--format', 'batches', '--key', 'a'])
   expect(stdout.match(/"baseOffset":\d/g)).toEqual(['"baseOffset":0', '"baseOffset":2'])
@@ -130,13 +130,13 @@ test('batches are those that hold a selected record', async () => {
 })
 
 describe('several partitions', () => {
-  const root = temporaryFolder()
-  append(join(root, 'orders-10'), 1000n, [{ value: 'a' }, { value: 'b' }])
-  append(join(root, 'orders-2'), 1001n, [{ value: 'c' }, { value: 'd' }, { value: 'e' }])
-  append(join(root, 'other-0'), 1002n, [{ value: 'x' }])
+  const logDir = temporaryDir()
+  append(join(logDir, 'orders-10'), 1000n, [{ value: 'a' }, { value: 'b' }])
+  append(join(logDir, 'orders-2'), 1001n, [{ value: 'c' }, { value: 'd' }, { value: 'e' }])
+  append(join(logDir, 'other-0'), 1002n, [{ value: 'x' }])
 
   const values = async (...argv: string[]): Promise<string> => {
-    const { stdout } = await runCommand(Read, [root, '--template', '%p%s ', ...argv])
+    const { stdout } = await runCommand(Read, [logDir, '--template', '%p%s ', ...argv])
     return stdout.trim()
   }
 
@@ -151,25 +151,25 @@ describe('several partitions', () => {
     expect(await values('--topic', 'orders', '--merge', 'time', '--last', '2', ...ofValue)).toBe(
       '2d 2e',
     )
-    const counted = [root, '--topic', 'orders', '--merge', 'time', '--last', '3', '--count']
+    const counted = [logDir, '--topic', 'orders', '--merge', 'time', '--last', '3', '--count']
     expect((await runCommand(Read, counted)).stdout).toBe('3\n')
   })
 
   test('name their lines', async () => {
-    const { stdout } = await runCommand(Read, [root, '--merge', 'time', '-n', '2'])
+    const { stdout } = await runCommand(Read, [logDir, '--merge', 'time', '-n', '2'])
     expect(stdout).toBe(
       'orders-10  0  1970-01-01T00:00:01.000Z  ∅  a\norders-2  0  1970-01-01T00:00:01.001Z  ∅  c\n',
     )
   })
 
   test('a topic that is not there is refused with those that are', async () => {
-    const run = await runCommand(Read, [root, '--topic', 'order'])
+    const run = await runCommand(Read, [logDir, '--topic', 'order'])
     expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
     expect(run.stderr).toContain('there are orders, other')
   })
 
   test('are exported with the same flags', async () => {
-    const argv = [root, '--merge', 'time', '--value-regex', '[adx]', '--topic', 'orders']
+    const argv = [logDir, '--merge', 'time', '--value-regex', '[adx]', '--topic', 'orders']
     const { stdout } = await runCommand(Export, [...argv, '--format', 'csv'])
     expect(stdout.split('\n').map((line) => line.split(',').slice(0, 3).join())).toEqual([
       'topic,partition,offset',

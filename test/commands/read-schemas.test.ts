@@ -6,8 +6,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import { SchemaRegistryError } from '../../src/formats/decode/registry-error.ts'
-import { schemasAt } from '../../src/formats/decode/registry.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { schemasInRegistry } from '../../src/formats/decode/registry.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { listenForTest } from '../support/server/listening.ts'
 
@@ -19,11 +19,11 @@ const record = (name: string, ...fields: object[]): object => ({ type: 'record',
 const one = (name: string): string => JSON.stringify(record('R', { name, type: 'int' }))
 
 /** @param ids the values of headers that name a schema */
-async function orders(hex: string, ids: string[] = [], root = temporaryFolder()): Promise<string> {
+async function orders(hex: string, ids: string[] = [], logDir = temporaryDir()): Promise<string> {
   const headers = ids.map((id) => ['__value_schema_id', base64(id)])
   const stdin = JSON.stringify({ value: base64(hex), headers })
-  await runCommand(Append, [join(root, 'orders-0'), '--input', 'ndjson'], { stdin })
-  return join(root, 'orders-0')
+  await runCommand(Append, [join(logDir, 'orders-0'), '--input', 'ndjson'], { stdin })
+  return join(logDir, 'orders-0')
 }
 
 function read(dir: string, decoder: string, ...flags: string[]): Promise<CommandRun> {
@@ -31,7 +31,7 @@ function read(dir: string, decoder: string, ...flags: string[]): Promise<Command
 }
 
 async function withFile(decoder: string, schema: string, hex: string): Promise<string> {
-  const file = join(temporaryFolder(), decoder === 'avro' ? 'a.avsc' : 'a.proto')
+  const file = join(temporaryDir(), decoder === 'avro' ? 'a.avsc' : 'a.proto')
   writeFileSync(file, schema)
   return (await read(await orders(hex), decoder, '--value-schema', file)).output
 }
@@ -94,7 +94,7 @@ describe('Avro', () => {
   })
 
   test('the last header counts', async () => {
-    const schemas = temporaryFolder()
+    const schemas = temporaryDir()
     for (const id of [1, 2]) writeFileSync(join(schemas, `${id}.avsc`), one(`of${id}`))
     const run = await read(
       await orders('06', [ID, '0000000002']),
@@ -191,9 +191,9 @@ describe('a registry', () => {
 
   test('that stays away is an error', async () => {
     for (const host of [await registry(() => 500), '127.0.0.1:1']) {
-      await expect(schemasAt(`http://${host}`, { retryTimeoutMs: 0 })('1', '')).rejects.toThrow(
-        SchemaRegistryError,
-      )
+      await expect(
+        schemasInRegistry(`http://${host}`, { retryTimeoutMs: 0 })('1', ''),
+      ).rejects.toThrow(SchemaRegistryError)
     }
   })
 
@@ -225,7 +225,7 @@ describe('a registry', () => {
     const busy = await registry(({ headers }) => logins.push(headers.authorization) && 503)
     const host = await registry(() => ({ schema: one('a') }))
     const urls = `http://a:b@${gone},http://${busy}/, http://c:d@${host},`
-    const schemas = schemasAt(urls, { retryTimeoutMs: 0 })
+    const schemas = schemasInRegistry(urls, { retryTimeoutMs: 0 })
     for (const id of ['1', '2']) await schemas(id, '')
     expect(logins).toEqual([undefined])
     expect((await readAt(urls)).output).toBe('{"a":3}')
@@ -277,7 +277,7 @@ describe('a registry', () => {
 
 describe('the topic _schemas', () => {
   async function logDirectory(): Promise<string> {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const values = [
       { compatibilityLevel: 'FULL' },
       { subject: 'inner', version: 1, id: 1, schema: one('ofDefault') },
@@ -290,8 +290,8 @@ describe('the topic _schemas', () => {
     const stdin = values
       .map((value) => JSON.stringify({ value: value && JSON.stringify(value) }))
       .join('\n')
-    await runCommand(Append, [join(root, '_schemas-0'), '--input', 'ndjson'], { stdin })
-    return root
+    await runCommand(Append, [join(logDir, '_schemas-0'), '--input', 'ndjson'], { stdin })
+    return logDir
   }
 
   test.each([
@@ -304,8 +304,8 @@ describe('the topic _schemas', () => {
   })
 
   test('may be elsewhere', async () => {
-    const [dir, root] = [await orders('000000000406'), await logDirectory()]
-    for (const path of [root, join(root, '_schemas-0')]) {
+    const [dir, logDir] = [await orders('000000000406'), await logDirectory()]
+    for (const path of [logDir, join(logDir, '_schemas-0')]) {
       expect((await read(dir, 'avro', '--value-schema', path)).output).toBe('{"new":3}')
     }
   })

@@ -56,9 +56,9 @@ function parseLine(text: string): object {
 }
 
 describe('read prints the records that Kafka reads', () => {
-  test.each(PARTITIONS)('$path', async ({ path, folder }) => {
+  test.each(PARTITIONS)('$path', async ({ path, folder: dir }) => {
     const run = await runCommand(Read, [
-      folder,
+      dir,
       ...['--format', 'ndjson', '--encoding', 'base64', '--control'],
     ])
     expect(run.stderr).toBe('')
@@ -71,8 +71,8 @@ describe('read prints the records that Kafka reads', () => {
 })
 
 describe('read --format batches prints the batches that Kafka reads', () => {
-  test.each(PARTITIONS)('$path', async ({ path, folder }) => {
-    const run = await runCommand(Read, [folder, '--format', 'batches', '--control'])
+  test.each(PARTITIONS)('$path', async ({ path, folder: dir }) => {
+    const run = await runCommand(Read, [dir, '--format', 'batches', '--control'])
     const lines = run.stdout.split('\n').filter((line) => line !== '')
     const found = lines.map((line) => {
       const { segment, baseOffset, crc, sizeInBytes, valid } = parseJsonExact(line) as Line

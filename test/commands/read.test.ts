@@ -19,7 +19,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, DAMAGES, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -51,7 +51,7 @@ interface Text {
 
 /** A new partition, a batch for each list of records, at times 1000, 1001 … */
 function partition(...batches: (readonly Text[])[]): string {
-  const dir = join(temporaryFolder(), 'letters-0')
+  const dir = join(temporaryDir(), 'letters-0')
   const log = Log.open(dir, { now: () => 1000n })
   let timestamp = 1000n
   for (const records of batches) {
@@ -107,8 +107,8 @@ describe('where reading begins and ends', () => {
   test.each([
     [KEYED, '88'],
     [TRIMMED, '136'],
-  ])('%s --offset %s is outside the log', async (folder, offset) => {
-    const { run } = await offsets([folder, '--offset', offset])
+  ])('%s --offset %s is outside the log', async (dir, offset) => {
+    const { run } = await offsets([dir, '--offset', offset])
     expect(run).toMatchObject({ exitStatus: 1, stdout: '' })
     expect(run.stderr).toContain(`offset ${offset} is outside the log`)
     expect(run.stderr).toContain('[OFFSET_OUT_OF_RANGE]')
@@ -189,9 +189,9 @@ describe('transactions', () => {
   })
 
   test('an open transaction ends it', async () => {
-    const { folder } = partitionFixture('crash/ledger-0')
-    const all = (await offsets([folder, ...ALL])).offsets
-    const { offsets: found } = await offsets([folder, '--isolation', 'read_committed'])
+    const { folder: dir } = partitionFixture('crash/ledger-0')
+    const all = (await offsets([dir, ...ALL])).offsets
+    const { offsets: found } = await offsets([dir, '--isolation', 'read_committed'])
     // fixtures/crash/state-before.json: producer 2 has a transaction open since 288
     expect(found.at(-1)).toBe(all.findLast((offset) => offset < 288n))
     expect(all.at(-1)).toBe(322n)
@@ -237,8 +237,8 @@ describe('formats', () => {
   test('several partitions are distinguished', async () => {
     const text = await runCommand(Read, [abc(), abc(), '-n', '1'])
     expect(text.stdout).toMatch(/^==> letters-0 <==\n0 .*\n\n==> letters-0 <==\n0 .*\n$/)
-    const root = join(FIXTURES, 'broker-4.1.0')
-    const json = await runCommand(Read, [root, '--format', 'ndjson', '-n', '1'])
+    const logDir = join(FIXTURES, 'broker-4.1.0')
+    const json = await runCommand(Read, [logDir, '--format', 'ndjson', '-n', '1'])
     const names = json.stdout
       .split('\n')
       .filter((line) => line !== '')
@@ -395,8 +395,8 @@ describe('damage', () => {
   })
 
   test('a batch larger than allowed after decompression', async () => {
-    const { folder } = partitionFixture('broker-4.1.0/orders-gzip-0')
-    const { run } = await offsets([folder, '--max-decompressed-bytes', '1KiB'])
+    const { folder: dir } = partitionFixture('broker-4.1.0/orders-gzip-0')
+    const { run } = await offsets([dir, '--max-decompressed-bytes', '1KiB'])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('1024')
   })
@@ -423,7 +423,7 @@ describe('paths', () => {
   })
 
   test("a file that is not Kafka's", async () => {
-    const path = join(temporaryFolder(), 'notes.txt')
+    const path = join(temporaryDir(), 'notes.txt')
     writeFileSync(path, 'hello')
     const run = await runCommand(Read, [path])
     expect(run.exitStatus).toBe(1)
@@ -434,7 +434,7 @@ describe('paths', () => {
   })
 
   test('a .log file with anything in it', async () => {
-    const dir = join(temporaryFolder(), 'x-0')
+    const dir = join(temporaryDir(), 'x-0')
     mkdirSync(dir)
     writeFileSync(join(dir, SEGMENT), 'this is not a log at all and never was one of them')
     const run = await runCommand(Read, [dir])
@@ -442,7 +442,7 @@ describe('paths', () => {
   })
 
   test('a directory without a log', async () => {
-    const run = await runCommand(Read, [temporaryFolder()])
+    const run = await runCommand(Read, [temporaryDir()])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('holds no segment')
   })
@@ -559,7 +559,7 @@ describe('-f', () => {
   })
 
   test('with read_committed a transaction comes when it is decided', async () => {
-    const dir = join(temporaryFolder(), 'txn-0')
+    const dir = join(temporaryDir(), 'txn-0')
     const log = Log.open(dir, { now: () => 1000n })
     const data = (baseSequence?: number): Buffer => {
       const builder = new BatchBuilder(
@@ -610,8 +610,8 @@ describe('-f', () => {
 
 test('a closed pipe ends it quietly', async () => {
   needLinux()
-  const { folder } = partitionFixture('broker-4.1.0/orders-none-0')
-  const script = `node ${shellQuoted(BIN)} read ${shellQuoted(folder)} | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
+  const { folder: dir } = partitionFixture('broker-4.1.0/orders-none-0')
+  const script = `node ${shellQuoted(BIN)} read ${shellQuoted(dir)} | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
   const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
   const err: Buffer[] = []
   const out: Buffer[] = []

@@ -12,8 +12,8 @@ import {
   CRC_POSITION,
   RECORDS_COUNT_POSITION,
 } from '../../src/records/layout.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import {
   alter,
@@ -49,29 +49,29 @@ const expectIntact = (path: string) => exits(0, Verify, path, '--fail-on', 'warn
 
 describe('a lost directory', () => {
   test('is rebuilt with its log directory, whatever its topic', async () => {
-    const { disks, root } = replicasOf('')
+    const { disks, root: logDir } = replicasOf('')
     const names = ['audit-0', 'forked-0', 'orders-2', 'payments-0', 'profiles-0', 'reborn-0']
-    for (const name of names) remove(join(root, name))
-    const before = folderState(root)
-    await exits(3, Recover, root, '--from', disks, '--dry-run')
-    expect(folderState(root)).toEqual(before)
-    await exits(0, Recover, root, '--from', disks)
+    for (const name of names) remove(join(logDir, name))
+    const before = dirState(logDir)
+    await exits(3, Recover, logDir, '--from', disks, '--dry-run')
+    expect(dirState(logDir)).toEqual(before)
+    await exits(0, Recover, logDir, '--from', disks)
     for (const name of names) {
       const twin = join(disks, 'node-2', name)
       for (const file of readdirSync(twin).filter((each) =>
         /(log|txnindex|metadata|checkpoint)$/.test(each),
       ))
         expect(
-          readFileSync(join(root, name, file)).equals(readFileSync(join(twin, file))),
+          readFileSync(join(logDir, name, file)).equals(readFileSync(join(twin, file))),
           `${name}/${file}`,
         ).toBe(true)
     }
-    await expectIntact(root)
-    await exits(0, Recover, root, '--from', disks, '--dry-run')
+    await expectIntact(logDir)
+    await exits(0, Recover, logDir, '--from', disks, '--dry-run')
   })
 
   test('is rebuilt by the hint of verify, by its topic and after mkdir, and each is undone', async () => {
-    const { disks, root, a, b } = replicasOf('quiet-0')
+    const { disks, root: logDir, a, b } = replicasOf('quiet-0')
     const undo = async (): Promise<void> => {
       expect(logBytes(a).equals(logBytes(b))).toBe(true)
       await exits(
@@ -84,10 +84,12 @@ describe('a lost directory', () => {
     const hint = /"kafkats recover ([^"]+)"/.exec(await exits(3, Verify, disks, '--topic', 'quiet'))
     await exits(0, Recover, ...shellWords(hint?.[1] ?? ''))
     await undo()
-    expect(await recover(root, { topic: 'quiet', from: b })).toMatchObject([{ logEndOffset: 300n }])
+    expect(await recover(logDir, { topic: 'quiet', from: b })).toMatchObject([
+      { logEndOffset: 300n },
+    ])
     await undo()
     mkdirSync(a)
-    const backup = join(temporaryFolder(), 'copy')
+    const backup = join(temporaryDir(), 'copy')
     cpSync(b, backup, { recursive: true })
     await exits(0, Recover, a, '--from', backup)
     await undo()
@@ -106,12 +108,12 @@ describe('a lost directory', () => {
   })
 
   test('gives status 3 if no source has it, unless its topic was deleted', async () => {
-    const { disks, root, a } = replicasOf('late-0')
+    const { disks, root: logDir, a } = replicasOf('late-0')
     const third = join(disks, 'node-3')
     for (const dir of [a, join(third, 'gone-0')]) remove(dir)
-    expect(await exits(3, Recover, root, '--from', third)).toContain('no source has a copy')
+    expect(await exits(3, Recover, logDir, '--from', third)).toContain('no source has a copy')
     const results = await recover(third, {
-      from: root,
+      from: logDir,
       dryRun: true,
       brokerIsStopped: true,
       onError: () => undefined,

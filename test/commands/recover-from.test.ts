@@ -14,9 +14,9 @@ import { LossNotAcceptedError } from '../../src/base/errors.ts'
 import { fillGap } from '../../src/mirror/gap.ts'
 import { recover } from '../../src/operations/library/recover.ts'
 import { refillPartition } from '../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../src/operations/repair/refill/replica.ts'
 import { diskFileSystem as fs, PartitionWriter, snapshotFileName } from '../../src/storage/index.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import {
   alter,
   flip,
@@ -29,8 +29,8 @@ import {
   storedBatches,
   writeReplica,
 } from '../support/folders/written-replicas.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
@@ -39,7 +39,7 @@ const COMPACTED = ['--config', 'cleanup.policy=compact', '--config', 'segment.by
 
 /** Two replicas that have rolled at different offsets. */
 function pair(own: Partial<ReplicaOptions> = {}, its: Partial<ReplicaOptions> = {}) {
-  const parent = temporaryFolder()
+  const parent = temporaryDir()
   const a = writeReplica(join(parent, 'a/events-0'), { segmentBytes: 2000, ...own })
   const b = writeReplica(join(parent, 'b/events-0'), { segmentBytes: 3100, nodeId: 2, ...its })
   return { parent, a, b, original: logBytes(a) }
@@ -71,15 +71,15 @@ async function expectUntouched(
   status: number,
   text: string,
 ): Promise<void> {
-  const before = folderState(dirname(dir))
+  const before = dirState(dirname(dir))
   const { exitStatus, output } = await runCommand(Recover, [dir, '--from', ...argv, ...CLOCK])
   expect(output).toContain(text)
   expect(exitStatus).toBe(status)
-  expect(folderState(dirname(dir))).toEqual(before)
+  expect(dirState(dirname(dir))).toEqual(before)
 }
 
 function copyOf(dir: string): string {
-  const copy = join(temporaryFolder(), basename(dir))
+  const copy = join(temporaryDir(), basename(dir))
   cpSync(dir, copy, { recursive: true })
   return copy
 }
@@ -88,12 +88,12 @@ describe('repairs', () => {
   test('a batch below the recovery point, with a dry run and a backup', async () => {
     const { a, b, original } = pair()
     flip(batchOf(a, 3))
-    const damaged = folderBytes(a)
+    const damaged = dirBytes(a)
     await expectUntouched(a, [b, '--dry-run'], 3, `offsets 9 to 11 from ${b}`)
     await expectRepaired(a, b, original)
     await expectUntouched(a, [b, '--dry-run'], 0, 'Nothing would change.')
     expect((await runCommand(Restore, [backupIn(a)])).exitStatus).toBe(0)
-    expect(folderBytes(a)).toEqual(damaged)
+    expect(dirBytes(a)).toEqual(damaged)
   })
 
   test('by the hint that verify prints for a cluster', async () => {
@@ -350,7 +350,7 @@ describe('refuses', () => {
   test('a source that changes after the plan, and the backup of that attempt does no harm', async () => {
     const { a, b } = pair()
     flip(batchOf(a, 3))
-    const damaged = folderBytes(a)
+    const damaged = dirBytes(a)
     const beforeChange = (): void => flip(batchOf(b, 3))
     const options = {
       fs,
@@ -361,12 +361,12 @@ describe('refuses', () => {
       brokerIsStopped: false,
       beforeChange,
     }
-    const others = [new Replica(fs, { dir: b, shown: b })]
-    expect(() => refillPartition({ dir: a, shown: a }, others, options)).toThrow(
+    const others = [new LogCopy(fs, { dir: b, displayPath: b })]
+    expect(() => refillPartition({ dir: a, displayPath: a }, others, options)).toThrow(
       'was changed while',
     )
-    expect(folderBytes(a)).toEqual(damaged)
+    expect(dirBytes(a)).toEqual(damaged)
     await runCommand(Restore, [backupIn(a)])
-    expect(folderBytes(a)).toEqual(damaged)
+    expect(dirBytes(a)).toEqual(damaged)
   })
 })

@@ -10,14 +10,14 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'
-import { METADATA_FOLDER, readMetadataLog } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../src/internal-topics/metadata/log.ts'
 import { quorumOf } from '../../src/internal-topics/metadata/quorum.ts'
 import type { QuorumRevival } from '../../src/operations/repair/quorum/revive.ts'
-import { diskFileSystem, lockDataRoot, logFileName } from '../../src/storage/index.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { diskFileSystem, lockLogDir, logFileName } from '../../src/storage/index.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { setMeta } from '../support/folders/replicas.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { flip, nth, storedBatches } from '../support/folders/written-replicas.ts'
@@ -26,30 +26,30 @@ import { succeeds } from '../support/succeeds.ts'
 import { verified } from '../support/verified.ts'
 
 const FLAGS = ['--only-voter', '--broker-is-stopped']
-const logOf = (root: string): string => join(root, METADATA_FOLDER)
+const logOf = (logDir: string): string => join(logDir, METADATA_DIR_NAME)
 
 function nodes(): Record<'top' | 'newest' | 'stale', string> {
   const top = threeNodes()
   return { top, newest: join(top, 'node-1'), stale: join(top, 'node-3') }
 }
 
-async function revive(root: string, ...flags: string[]): Promise<QuorumRevival> {
+async function revive(logDir: string, ...flags: string[]): Promise<QuorumRevival> {
   const result = JSON.parse(
-    await succeeds(Recover, root, ...FLAGS, ...flags, '--json'),
+    await succeeds(Recover, logDir, ...FLAGS, ...flags, '--json'),
   ) as QuorumRevival
-  const log = readMetadataLog(diskFileSystem, root)
+  const log = readMetadataLog(diskFileSystem, logDir)
   expect(log && quorumOf(log).voters).toEqual([result.quorum.voter])
   expect(log?.quorumState).toMatchObject({ leaderId: -1, leaderEpoch: result.quorum.epoch })
-  expect(verified([logOf(root)]).findings).toEqual([])
+  expect(verified([logOf(logDir)]).findings).toEqual([])
   return result
 }
 
 /** Runs a repair that must change nothing, and returns its output. */
-async function unchanged(status: number, root: string, ...flags: string[]): Promise<string> {
-  const before = folderState(root)
-  const { exitStatus, output } = await runCommand(Recover, [root, ...FLAGS, ...flags])
+async function unchanged(status: number, logDir: string, ...flags: string[]): Promise<string> {
+  const before = dirState(logDir)
+  const { exitStatus, output } = await runCommand(Recover, [logDir, ...FLAGS, ...flags])
   expect(exitStatus, output).toBe(status)
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
   return output
 }
 
@@ -67,7 +67,7 @@ it('appends one voters record, and none the second time', async () => {
 
 it('takes a newer copy that is given after a first repair, and both are undone', async () => {
   const { top, stale } = nodes()
-  const before = folderBytes(logOf(stale))
+  const before = dirBytes(logOf(stale))
   const first = await revive(stale)
   const second = await revive(stale, '--from', top)
   expect(second).toMatchObject({ logEndOffset: 571, quorum: { warnings: [], losses: [] } })
@@ -75,12 +75,12 @@ it('takes a newer copy that is given after a first repair, and both are undone',
   expect(await unchanged(0, stale, '--from', top)).toContain('the only voter already')
   for (const { backup } of [second, first])
     await succeeds(Restore, backup ?? '', '--broker-is-stopped')
-  expect(folderBytes(logOf(stale))).toEqual(before)
+  expect(dirBytes(logOf(stale))).toEqual(before)
 })
 
 it('takes the best copy whole, names the strays, and is undone', async () => {
   const { top, stale } = nodes()
-  const before = folderBytes(logOf(stale))
+  const before = dirBytes(logOf(stale))
   const { backup, quorum } = await revive(stale, '--from', top)
   expect(quorum).toMatchObject({
     voter: { id: 3 },
@@ -89,7 +89,7 @@ it('takes the best copy whole, names the strays, and is undone', async () => {
   })
   expect(readdirSync(logOf(stale))).not.toContain('00000000000000000418-0000000002.checkpoint')
   await succeeds(Restore, backup ?? '', '--broker-is-stopped')
-  expect(folderBytes(logOf(stale))).toEqual(before)
+  expect(dirBytes(logOf(stale))).toEqual(before)
 })
 
 it('is not undone once the log has grown', async () => {
@@ -101,7 +101,7 @@ it('is not undone once the log has grown', async () => {
 
 it('fills a lost directory from a bare copy, above the epoch of its elections', async () => {
   const { newest, stale } = nodes()
-  const bare = join(temporaryFolder(), 'copy')
+  const bare = join(temporaryDir(), 'copy')
   renameSync(logOf(newest), bare)
   const state = join(bare, 'quorum-state')
   writeFileSync(state, readFileSync(state, 'utf8').replace(/"leaderEpoch":\d+/, '"leaderEpoch":70'))
@@ -144,7 +144,7 @@ it('refuses another cluster, a node that is no controller, and a static quorum',
 
 it('refuses the copy of a node that is running', async () => {
   const { newest, stale } = nodes()
-  const lock = lockDataRoot(diskFileSystem, newest, {})
+  const lock = lockLogDir(diskFileSystem, newest, {})
   onTestFinished(() => lock.release())
   expect(await unchanged(1, stale, '--from', newest)).toContain(newest)
 })

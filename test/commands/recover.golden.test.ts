@@ -6,7 +6,7 @@ import Recover from '../../src/commands/recover.ts'
 import type { RepairResult } from '../../src/operations/repair/result.ts'
 import { copyFixture, DAMAGES, RECOVERY_NOW } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
 
 function flagsFor(config: Readonly<Record<string, string>>): string[] {
   const settings = Object.entries(config).flatMap(([name, value]) => [
@@ -28,14 +28,14 @@ describe('recover leaves the files that Kafka left', () => {
     expect(recovered).toMatchObject({ ok: true })
     expect(run.stderr).toBe('')
     expect(run.exitStatus).toBe(0)
-    expect(folderBytes(dir)).toEqual(folderBytes(after))
+    expect(dirBytes(dir)).toEqual(dirBytes(after))
   })
 })
 
 it('a log that Kafka cannot load is refused with and without a dry run, and stays as it is', async () => {
-  const root = copyFixture('cases/first-batch-below-its-segment')
-  const dir = join(root, 't-0')
-  const [names, bytes] = [readdirSync(dir), folderBytes(dir)]
+  const logDir = copyFixture('cases/first-batch-below-its-segment')
+  const dir = join(logDir, 't-0')
+  const [names, bytes] = [readdirSync(dir), dirBytes(dir)]
   for (const flags of [[], ['--json']]) {
     const dry = await runCommand(Recover, [dir, '--dry-run', ...flags])
     const real = await runCommand(Recover, [dir, ...flags])
@@ -43,7 +43,7 @@ it('a log that Kafka cannot load is refused with and without a dry run, and stay
     expect(real.output).toContain('--salvage')
     expect(dry.output).toBe(real.output)
   }
-  expect([readdirSync(dir), folderBytes(dir)]).toEqual([names, bytes])
+  expect([readdirSync(dir), dirBytes(dir)]).toEqual([names, bytes])
 })
 
 describe('a dry run touches nothing and foretells every file and size', () => {
@@ -51,7 +51,7 @@ describe('a dry run touches nothing and foretells every file and size', () => {
     const dir = copyFixture(before)
     const flags = ['--json', '--accept-loss', ...flagsFor(config)]
     const dry = await runCommand(Recover, [dir, '--dry-run', ...flags])
-    expect(folderBytes(dir)).toEqual(folderBytes(before))
+    expect(dirBytes(dir)).toEqual(dirBytes(before))
     const real = await runCommand(Recover, [dir, '--no-backup', ...flags])
     const foretold = parseJsonExact(dry.stdout) as RepairResult
     const done = parseJsonExact(real.stdout) as RepairResult
@@ -86,12 +86,12 @@ describe('what recovery takes away can be put back', () => {
     const dir = copyFixture(before)
     const run = await runCommand(Recover, [dir, '--json', '--accept-loss', ...flagsFor(config)])
     const { backup } = parseJsonExact(run.stdout) as RepairResult
-    const files = folderBytes(dir)
-    expect(files).toEqual(folderBytes(after))
+    const files = dirBytes(dir)
+    expect(files).toEqual(dirBytes(after))
     if (backup === null) return
     expect(backup).toBe(join(dir, 'kafkats-cut-20260101T000000Z'))
     const manifest = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8')) as unknown
     expect(manifest).toMatchObject({ version: 1, command: 'recover', partition: dir })
-    expect(restored(dir, backup)).toEqual(folderBytes(before))
+    expect(restored(dir, backup)).toEqual(dirBytes(before))
   })
 })

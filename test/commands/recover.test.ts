@@ -22,10 +22,10 @@ import {
   writeSnapshotFile,
 } from '../../src/storage/producers/snapshot.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirState } from '../support/folders/state.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const NOW = ['--now', '2026-01-01T00:00:00Z']
 const LEDGER = ['--config', 'segment.index.bytes=1024', '--config', 'index.interval.bytes=512']
@@ -75,11 +75,11 @@ describe('recover', () => {
     const dir = copyFixture(damaged('flip-mid-segment'))
     const first = await runCommand(Recover, [dir, '--no-backup', '--yes', ...LEDGER, ...NOW])
     expect(first.exitStatus).toBe(0)
-    const repaired = folderBytes(dir)
+    const repaired = dirBytes(dir)
     const second = await runCommand(Recover, [dir, '--dry-run', ...LEDGER, ...NOW])
     expect(second.exitStatus).toBe(0)
     expect(second.stdout).toContain('Nothing would change.')
-    expect(folderBytes(dir)).toEqual(repaired)
+    expect(dirBytes(dir)).toEqual(repaired)
   })
 
   it.each([
@@ -91,7 +91,7 @@ describe('recover', () => {
     'asks in a terminal before valid records go: $answer $flags',
     async ({ answer, flags, isAsked, isDone }) => {
       const dir = copyFixture(damaged('flip-mid-segment'))
-      const before = folderBytes(dir)
+      const before = dirBytes(dir)
       const run = await runCommand(Recover, [dir, ...flags, ...LEDGER, ...NOW], {
         stdin: answer,
         terminal: true,
@@ -99,7 +99,7 @@ describe('recover', () => {
       expect(run.stderr.includes('135 of ledger-0')).toBe(isAsked)
       expect(run.exitStatus).toBe(isDone ? 0 : 3)
       expect(run.stdout.includes('135 valid records were removed')).toBe(isDone)
-      if (!isDone) expect(folderBytes(dir)).toEqual(before)
+      if (!isDone) expect(dirBytes(dir)).toEqual(before)
     },
   )
 
@@ -110,22 +110,22 @@ describe('recover', () => {
   })
 
   it('repairs every partition of a log directory, and reports the one it cannot', async () => {
-    const root = join(temporaryFolder(), 'root')
-    mkdirSync(root)
+    const logDir = join(temporaryDir(), 'root')
+    mkdirSync(logDir)
     for (const name of ['payments-0', 'keyed-0']) {
-      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name), { recursive: true })
     }
-    cpSync(damaged('torn-tail'), join(root, 'ledger-0'), { recursive: true })
-    writeFileSync(join(root, 'keyed-0', 'leader-epoch-checkpoint'), 'nonsense\n')
+    cpSync(damaged('torn-tail'), join(logDir, 'ledger-0'), { recursive: true })
+    writeFileSync(join(logDir, 'keyed-0', 'leader-epoch-checkpoint'), 'nonsense\n')
     writeFileSync(
-      join(root, 'recovery-point-offset-checkpoint'),
+      join(logDir, 'recovery-point-offset-checkpoint'),
       '0\n2\npayments 0 2642\nledger 0 0\n',
     )
-    const run = await runCommand(Recover, [root, '--json', ...NOW])
+    const run = await runCommand(Recover, [logDir, '--json', ...NOW])
     expect(run.exitStatus).toBe(3)
     const results = parseJsonExact(run.stdout) as readonly (RepairResult & { error?: unknown })[]
     expect(results.map(({ partition }) => partition)).toEqual(
-      ['keyed-0', 'ledger-0', 'payments-0'].map((name) => join(root, name)),
+      ['keyed-0', 'ledger-0', 'payments-0'].map((name) => join(logDir, name)),
     )
     expect(results[0]?.error).toMatchObject({
       code: 'KAFKATS_CORRUPT_CHECKPOINT',
@@ -133,10 +133,10 @@ describe('recover', () => {
     })
     expect(results[1]?.bytesRemoved).toBeGreaterThan(0)
     expect(results[2]).toMatchObject({ bytesRemoved: 0, logEndOffset: 2642 })
-    const points = readFileSync(join(root, 'recovery-point-offset-checkpoint'), 'utf8')
+    const points = readFileSync(join(logDir, 'recovery-point-offset-checkpoint'), 'utf8')
     expect(points).toContain(`ledger 0 ${results[1]?.logEndOffset}`)
     expect(points).toContain('payments 0 2642')
-    expect(readdirSync(root).sort()).toEqual([
+    expect(readdirSync(logDir).sort()).toEqual([
       'keyed-0',
       'ledger-0',
       'payments-0',
@@ -145,18 +145,18 @@ describe('recover', () => {
   })
 
   it('ends a dry run with a summary, and does not take for damage what every start does', async () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of ['orders-none-0', 'payments-0', 'recovery-point-offset-checkpoint']) {
-      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name), { recursive: true })
     }
     const flags = ['--dry-run', '--verbose', '--config', 'index.interval.bytes=1024', ...NOW]
-    const kept = await runCommand(Recover, [root, ...flags])
+    const kept = await runCommand(Recover, [logDir, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
     expect(kept.stdout).toContain('A broker makes the same changes whenever it recovers a log.')
     expect(kept.stdout).toMatch(/\n2 partitions: 2 recoverable\n$/)
     expect(kept.exitStatus).toBe(0)
-    cpSync(damaged('flip-mid-segment'), join(root, 'ledger-0'), { recursive: true })
-    const cut = await runCommand(Recover, [root, ...flags])
+    cpSync(damaged('flip-mid-segment'), join(logDir, 'ledger-0'), { recursive: true })
+    const cut = await runCommand(Recover, [logDir, ...flags])
     expect(cut.stdout).toMatch(
       /\n3 partitions: 1 with files to truncate or rebuild, 2 recoverable\. 135 valid records would be lost\n$/,
     )
@@ -176,7 +176,7 @@ describe('recover', () => {
     expect(run.stdout).not.toContain('.log.deleted')
   })
 
-  it.each<[string, string, string, (dir: string, root: string) => void]>([
+  it.each<[string, string, string, (dir: string, logDir: string) => void]>([
     [
       'a file that was deleted from the log',
       '00000000000000000000.log.deleted',
@@ -187,8 +187,8 @@ describe('recover', () => {
       'the snapshot of the first segment',
       '00000000000000000450.snapshot',
       'removed',
-      (dir, root) => {
-        writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\norders-none 0 450\n')
+      (dir, logDir) => {
+        writeFileSync(join(logDir, 'log-start-offset-checkpoint'), '0\n1\norders-none 0 450\n')
         writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n1\n0 450\n')
       },
     ],
@@ -196,20 +196,20 @@ describe('recover', () => {
       'an epoch without a record',
       'leader-epoch-checkpoint',
       'rewritten',
-      (dir, root) => {
+      (dir, logDir) => {
         rmSync(dir, { recursive: true })
         Log.open(dir).close()
-        writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\norders-none 0 0\n')
+        writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n1\norders-none 0 0\n')
         writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n1\n0 0\n')
       },
     ],
   ])('a start also removes %s', async (_, file, change, prepare) => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of ['orders-none-0', 'recovery-point-offset-checkpoint']) {
-      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(logDir, name), { recursive: true })
     }
-    const dir = join(root, 'orders-none-0')
-    prepare(dir, root)
+    const dir = join(logDir, 'orders-none-0')
+    prepare(dir, logDir)
     const flags = ['--dry-run', '--json', '--config', 'index.interval.bytes=1024', ...NOW]
     const run = await runCommand(Recover, [dir, ...flags])
     expect(parseJsonExact(run.stdout)).toMatchObject({
@@ -241,19 +241,19 @@ describe('recover', () => {
   })
 
   it('has the partitions of a log directory that a broker keeps, and its checkpoints as they are', async () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const source = join(FIXTURES, 'broker-4.1.0')
     const deleted = `keyed-0.${'0'.repeat(32)}-delete`
-    cpSync(join(source, 'keyed-0'), join(root, deleted), { recursive: true })
+    cpSync(join(source, 'keyed-0'), join(logDir, deleted), { recursive: true })
     for (const name of ['__cluster_metadata-0', 'recovery-point-offset-checkpoint']) {
-      cpSync(join(source, name), join(root, name), { recursive: true })
+      cpSync(join(source, name), join(logDir, name), { recursive: true })
     }
-    const before = [folderBytes(root), folderBytes(join(root, deleted))]
-    const run = await runCommand(Recover, [root, '--json', ...NOW])
+    const before = [dirBytes(logDir), dirBytes(join(logDir, deleted))]
+    const run = await runCommand(Recover, [logDir, '--json', ...NOW])
     expect(parseJsonExact(run.stdout)).toMatchObject([
-      { partition: join(root, '__cluster_metadata-0') },
+      { partition: join(logDir, '__cluster_metadata-0') },
     ])
-    expect([folderBytes(root), folderBytes(join(root, deleted))]).toEqual(before)
+    expect([dirBytes(logDir), dirBytes(join(logDir, deleted))]).toEqual(before)
   })
 
   it('leaves the directory alone while another writer has it', async () => {
@@ -268,7 +268,7 @@ describe('recover', () => {
   })
 
   it('creates an empty log in a directory that has lost all its logs, as a broker would', async () => {
-    const dir = join(temporaryFolder(), 'lost-0')
+    const dir = join(temporaryDir(), 'lost-0')
     mkdirSync(dir)
     writeFileSync(join(dir, '00000000000000000005.index'), Buffer.alloc(8))
     const run = await runCommand(Recover, [dir, '--accept-loss', ...NOW])
@@ -285,8 +285,8 @@ describe('recover', () => {
 })
 
 it('says which offsets it trusts because of the recovery point', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const dir = join(root, 'orders-zstd-0')
+  const logDir = copyFixture('broker-4.1.0')
+  const dir = join(logDir, 'orders-zstd-0')
   const trusting = await runCommand(Recover, [dir, '--dry-run', ...NOW])
   expect(trusting.stdout).toContain('Offsets below 1800 were not checked')
   const all = await runCommand(Recover, [dir, '--dry-run', '--recovery-point', '0', ...NOW])
@@ -299,13 +299,13 @@ it.each([
 ])(
   'recovers a directory %j of a log directory once, and notes what can be read again',
   async (name, lines) => {
-    const root = temporaryFolder()
-    const checkpoint = join(root, 'recovery-point-offset-checkpoint')
+    const logDir = temporaryDir()
+    const checkpoint = join(logDir, 'recovery-point-offset-checkpoint')
     writeFileSync(checkpoint, '0\n0\n')
-    renameSync(copyFixture('broker-4.1.0/keyed-0'), join(root, name))
-    expect((await runCommand(Recover, [join(root, name), ...NOW])).exitStatus).toBe(0)
+    renameSync(copyFixture('broker-4.1.0/keyed-0'), join(logDir, name))
+    expect((await runCommand(Recover, [join(logDir, name), ...NOW])).exitStatus).toBe(0)
     expect(readFileSync(checkpoint, 'utf8')).toBe(lines)
-    const again = await runCommand(Recover, [join(root, name), '--dry-run', ...NOW])
+    const again = await runCommand(Recover, [join(logDir, name), '--dry-run', ...NOW])
     expect(again.exitStatus).toBe(0)
   },
 )
@@ -323,7 +323,7 @@ describe('recover --salvage', () => {
     for (const name of readdirSync(dir).filter((each) => each.endsWith('.log'))) {
       writeFileSync(join(dir, name), Buffer.alloc(500, 1))
     }
-    const run = await runCommand(Recover, [dir, '--salvage', join(temporaryFolder(), 'salvaged')])
+    const run = await runCommand(Recover, [dir, '--salvage', join(temporaryDir(), 'salvaged')])
     expect(run.exitStatus).toBe(3)
   })
 
@@ -332,13 +332,13 @@ describe('recover --salvage', () => {
     const sound = batchesOf(source)
     const log = join(source, '00000000000000000000.log')
     flip(log, readFileSync(log).readInt32BE(8) + 12 + 80) // in the second batch
-    const before = folderBytes(source)
-    const folder = join(temporaryFolder(), 'salvaged')
-    const run = await runCommand(Recover, [source, '--salvage', folder, '--json', ...NOW])
+    const before = dirBytes(source)
+    const dir = join(temporaryDir(), 'salvaged')
+    const run = await runCommand(Recover, [source, '--salvage', dir, '--json', ...NOW])
     expect(run.exitStatus).toBe(0)
     const result = parseJsonExact(run.stdout) as SalvageResult
-    expect(folderBytes(source)).toEqual(before)
-    expect(result.salvaged).toBe(join(folder, 'payments-0'))
+    expect(dirBytes(source)).toEqual(before)
+    expect(result.salvaged).toBe(join(dir, 'payments-0'))
     expect(result.lostBytes).toMatchObject([{ file: log }])
     expect(result.missingOffsets).toHaveLength(1)
     const kept = batchesOf(result.salvaged)
@@ -353,80 +353,80 @@ describe('recover --salvage', () => {
 
   it('copies an intact partition as it is, with its shape', async () => {
     const source = join(FIXTURES, 'broker-4.1.0/orders-none-0')
-    const folder = join(temporaryFolder(), 'copy-3')
-    const run = await runCommand(Recover, [source, '--salvage', folder, ...NOW])
+    const dir = join(temporaryDir(), 'copy-3')
+    const run = await runCommand(Recover, [source, '--salvage', dir, ...NOW])
     expect(run.stdout).toContain('Nothing is missing.')
     const logs = (dir: string): Record<string, string> =>
-      Object.fromEntries(Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log')))
-    expect(logs(folder)).toEqual(logs(source))
+      Object.fromEntries(Object.entries(dirBytes(dir)).filter(([name]) => name.endsWith('.log')))
+    expect(logs(dir)).toEqual(logs(source))
   })
 
   it('names a segment that is gone, and writes nothing in a dry run', async () => {
     const source = damaged('missing-middle-log')
-    const folder = join(temporaryFolder(), 'salvaged')
-    const run = await runCommand(Recover, [source, '--salvage', folder, '--dry-run'])
+    const dir = join(temporaryDir(), 'salvaged')
+    const run = await runCommand(Recover, [source, '--salvage', dir, '--dry-run'])
     expect(run.stdout).toContain('the file is missing, and only its index is left')
     expect(run.stdout).toContain('160 to 317')
-    expect(readdirSync(join(folder, '..'))).toEqual([])
+    expect(readdirSync(join(dir, '..'))).toEqual([])
   })
 
   it('copies the damaged partitions of a log directory, each in turn', async () => {
-    const root = temporaryFolder()
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
+    const logDir = temporaryDir()
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
     const from = (name: string, to: string): void =>
-      renameSync(copyFixture(`damaged/${name}/before/ledger-0`), join(root, to))
+      renameSync(copyFixture(`damaged/${name}/before/ledger-0`), join(logDir, to))
     from('flip-mid-segment', 'ledger-0')
     from('missing-middle-log', 'ledger-1')
     from('txnindex-garbage', 'ledger-2') // only files beside the logs are damaged
-    renameSync(copyFixture('broker-4.1.0/payments-0'), join(root, 'payments-0'))
-    const before = folderState(root)
-    const folder = join(temporaryFolder(), 'salvaged')
-    const run = await runCommand(Recover, [root, '--salvage', folder, '--json', ...NOW])
+    renameSync(copyFixture('broker-4.1.0/payments-0'), join(logDir, 'payments-0'))
+    const before = dirState(logDir)
+    const dir = join(temporaryDir(), 'salvaged')
+    const run = await runCommand(Recover, [logDir, '--salvage', dir, '--json', ...NOW])
     expect(run.exitStatus).toBe(0)
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
     expect(parseJsonExact(run.stdout)).toMatchObject([
-      { partition: join(root, 'ledger-0'), salvaged: join(folder, 'ledger-0'), batches: 78 },
-      { partition: join(root, 'ledger-1'), salvaged: join(folder, 'ledger-1') },
-      { partition: join(root, 'ledger-2'), salvaged: join(folder, 'ledger-2'), lostBytes: [] },
+      { partition: join(logDir, 'ledger-0'), salvaged: join(dir, 'ledger-0'), batches: 78 },
+      { partition: join(logDir, 'ledger-1'), salvaged: join(dir, 'ledger-1') },
+      { partition: join(logDir, 'ledger-2'), salvaged: join(dir, 'ledger-2'), lostBytes: [] },
     ])
     expect(run.stderr).toContain('intact partitions, not copied: 1')
-    expect(readdirSync(folder)).toEqual(['ledger-0', 'ledger-1', 'ledger-2'])
-    expect((await runCommand(Verify, [join(folder, 'ledger-2')])).stdout).toContain('Intact')
-    const again = await runCommand(Recover, [root, '--salvage', folder])
+    expect(readdirSync(dir)).toEqual(['ledger-0', 'ledger-1', 'ledger-2'])
+    expect((await runCommand(Verify, [join(dir, 'ledger-2')])).stdout).toContain('Intact')
+    const again = await runCommand(Recover, [logDir, '--salvage', dir])
     expect(again.exitStatus).toBe(2)
   })
 
   it('says that it copied nothing of an intact log directory', async () => {
-    const folder = join(temporaryFolder(), 'salvaged')
-    const root = copyFixture('broker-4.1.0')
-    const run = await runCommand(Recover, [root, '--salvage', folder, ...NOW])
+    const dir = join(temporaryDir(), 'salvaged')
+    const logDir = copyFixture('broker-4.1.0')
+    const run = await runCommand(Recover, [logDir, '--salvage', dir, ...NOW])
     expect(run.stderr).toContain('nothing was copied')
     expect(run.exitStatus).toBe(1)
   })
 
   it('does not write into a directory that holds something', async () => {
-    const folder = temporaryFolder()
-    writeFileSync(join(folder, 'mine'), '')
-    const run = await runCommand(Recover, [damaged('torn-tail'), '--salvage', folder])
+    const dir = temporaryDir()
+    writeFileSync(join(dir, 'mine'), '')
+    const run = await runCommand(Recover, [damaged('torn-tail'), '--salvage', dir])
     expect(run.exitStatus).toBe(2)
-    expect(readdirSync(folder)).toEqual(['mine'])
+    expect(readdirSync(dir)).toEqual(['mine'])
   })
 })
 
 describe('recover of a log directory', () => {
   it('prints what is wrong with a file of the root once', async () => {
-    const root = copyFixture('broker-4.1.0')
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), Buffer.alloc(40))
-    const { exitStatus, stderr } = await runCommand(Recover, [root])
+    const logDir = copyFixture('broker-4.1.0')
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), Buffer.alloc(40))
+    const { exitStatus, stderr } = await runCommand(Recover, [logDir])
     expect(exitStatus).toBe(3)
     expect(stderr.match(/Error: /g)).toHaveLength(1)
     expect(stderr).toContain('concerns 16 other partitions, too')
   })
 
   it('says why the records of a log go that is to begin after its end', async () => {
-    const root = copyFixture('broker-4.1.0')
-    writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\norders-none 0 5000\n')
-    const { stdout } = await runCommand(Recover, [join(root, 'orders-none-0'), '--accept-loss'])
+    const logDir = copyFixture('broker-4.1.0')
+    writeFileSync(join(logDir, 'log-start-offset-checkpoint'), '0\n1\norders-none 0 5000\n')
+    const { stdout } = await runCommand(Recover, [join(logDir, 'orders-none-0'), '--accept-loss'])
     expect(stdout).toContain('empty, ends at 5000 (last was 1999)')
     expect(stdout).toContain('2,000 valid records were removed, because the log begins at 5000 now')
   })

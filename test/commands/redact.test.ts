@@ -6,7 +6,7 @@ import Redact from '../../src/commands/redact.ts'
 import Verify from '../../src/commands/verify.ts'
 import { DAMAGES, partitionFixture } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const fixture = (name: string): string => partitionFixture(`broker-4.1.0/${name}`).folder
 const LEGACY = [0, 1].flatMap((magic) =>
@@ -14,20 +14,20 @@ const LEGACY = [0, 1].flatMap((magic) =>
 )
 
 /** A copy outside of its log directory, so that both are judged alike. */
-function alone(folder: string): string {
-  const copy = join(temporaryFolder(), basename(folder))
-  cpSync(folder, copy, { recursive: true })
+function alone(dir: string): string {
+  const copy = join(temporaryDir(), basename(dir))
+  cpSync(dir, copy, { recursive: true })
   return copy
 }
 
-async function redacted(folder: string): Promise<string> {
-  const output = temporaryFolder()
-  const run = await runCommand(Redact, [folder, '-o', output, '--secret', 'sixteen-letters!'])
+async function redacted(dir: string): Promise<string> {
+  const output = temporaryDir()
+  const run = await runCommand(Redact, [dir, '-o', output, '--secret', 'sixteen-letters!'])
   expect(run.exitStatus).toBe(0)
   expect(run.stderr).toMatch(
-    folder.includes('missing-middle-log') ? /^Note: offsets 160 to 317 are lost/ : /^$/,
+    dir.includes('missing-middle-log') ? /^Note: offsets 160 to 317 are lost/ : /^$/,
   )
-  return join(output, basename(folder))
+  return join(output, basename(dir))
 }
 
 async function findings(dir: string): Promise<unknown> {
@@ -89,7 +89,7 @@ test('no text of the source is in the copy, damaged or not, nor in what compacti
 test.each(['s', 'fifteen-letters', '🔑'.repeat(8)])(
   'refuses the short secret %s',
   async (secret) => {
-    const output = temporaryFolder()
+    const output = temporaryDir()
     const run = await runCommand(Redact, [fixture('keyed-0'), '-o', output, '--secret', secret])
     expect(run.exitStatus).toBe(2)
     expect(run.stderr).toContain('fewer than 16 characters')

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -12,8 +12,8 @@ const config = { 'cleanup.policy': 'compact', 'message.timestamp.after.max.ms': 
 const configFlags = Object.entries(config).map(([name, value]) => `--config=${name}=${value}`)
 
 const DESTINATIONS: Record<string, () => Promise<string[]> | string[]> = {
-  'a log': () => [join(temporaryFolder(), 'orders-0'), ...configFlags],
-  'a log directory': () => [temporaryFolder(), '--topic=orders', '--partitions=3', ...configFlags],
+  'a log': () => [join(temporaryDir(), 'orders-0'), ...configFlags],
+  'a log directory': () => [temporaryDir(), '--topic=orders', '--partitions=3', ...configFlags],
   'a cluster': async () => {
     const broker = await served({ topics: { orders: { partitions: 3, config } } })
     return ['--topic=orders', `--bootstrap-server=${addressOf(broker)}`]
@@ -33,7 +33,7 @@ describe.each(Object.entries(DESTINATIONS))('a record that %s refuses has its li
     ['a future time', { key: 'k', value: 'v', timestamp: 9e12 }, /line 1501: .*9000000000000/s],
   ])('with %s', async (_, odd, expected) => {
     const stdin = linesWith(odd)
-    const file = join(temporaryFolder(), 'rows.ndjson')
+    const file = join(temporaryDir(), 'rows.ndjson')
     writeFileSync(file, stdin)
     const runs = [
       await runCommand(Append, [...(await to()), '--input=ndjson', '--compression=gzip'], {
@@ -51,7 +51,7 @@ describe.each(Object.entries(DESTINATIONS))('a record that %s refuses has its li
   })
 
   test('in the second of two files of one batch', async () => {
-    const [first, second] = [join(temporaryFolder(), 'first'), join(temporaryFolder(), 'second')]
+    const [first, second] = [join(temporaryDir(), 'first'), join(temporaryDir(), 'second')]
     writeFileSync(first, 'a:1\nb:2\nc:3\n')
     writeFileSync(second, 'a:4\nwithout a key\n')
     const { stderr } = await runCommand(Append, [...(await to()), '-K:', '--', first, second])

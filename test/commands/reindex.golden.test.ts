@@ -7,7 +7,7 @@ import Reindex from '../../src/commands/reindex.ts'
 import type { RepairResult } from '../../src/operations/repair/result.ts'
 import { SNAPSHOT_ENTRY_BYTES } from '../../src/storage/index.ts'
 import { copyFixture, DAMAGES, PARTITIONS, RECOVERY_NOW } from '../support/fixtures.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** Reindex makes a leader-epoch-checkpoint only if it is missing or cannot be read. */
@@ -46,15 +46,15 @@ describe('reindex writes the indexes and snapshots that Kafka wrote, and touches
     const dry = await runCommand(Reindex, [dir, '--dry-run', ...flagsFor(config)])
     // A kill alone leaves only what a broker rebuilds at its start.
     expect(dry.exitStatus).toBe(name === 'as-is' ? 0 : 3)
-    expect(folderBytes(dir)).toEqual(folderBytes(before))
+    expect(dirBytes(dir)).toEqual(dirBytes(before))
     const run = await runCommand(Reindex, [dir, '--json', ...flagsFor(config)])
     expect(run.exitStatus).toBe(0)
     const derived = (name: string): boolean => DERIVED.test(name)
-    expect(some(folderBytes(dir), derived)).toEqual(some(folderBytes(after), derived))
+    expect(some(dirBytes(dir), derived)).toEqual(some(dirBytes(after), derived))
     const other = (name: string): boolean => !DERIVED.test(name)
-    expect(some(folderBytes(dir), other)).toEqual(some(folderBytes(before), other))
+    expect(some(dirBytes(dir), other)).toEqual(some(dirBytes(before), other))
     const { backup } = parseJsonExact(run.stdout) as RepairResult
-    if (backup !== null) expect(restored(dir, backup)).toEqual(folderBytes(before))
+    if (backup !== null) expect(restored(dir, backup)).toEqual(dirBytes(before))
   })
 })
 
@@ -66,15 +66,15 @@ describe('nothing is changed if a log would have to be cut', () => {
     const run = await runCommand(Reindex, [dir, ...flagsFor(config)])
     expect(run.exitStatus).toBe(3)
     expect(run.stderr).toContain('recover')
-    expect(folderBytes(dir)).toEqual(folderBytes(before))
+    expect(dirBytes(dir)).toEqual(dirBytes(before))
   })
 })
 
 describe('what a broker closed needs no other snapshots', () => {
   const closed = PARTITIONS.filter(({ path }) => path.startsWith('broker-4.1.0/'))
-  it.each(closed)('$path', async ({ folder, config }) => {
+  it.each(closed)('$path', async ({ folder: dir, config }) => {
     // In its log directory, which knows the log start; a dry run touches nothing.
-    const run = await runCommand(Reindex, [folder, '--dry-run', '--json', ...flagsFor(config)])
+    const run = await runCommand(Reindex, [dir, '--dry-run', '--json', ...flagsFor(config)])
     const { filesChanged } = parseJsonExact(run.stdout) as RepairResult
     expect(filesChanged.filter(({ file }) => file.endsWith('.snapshot'))).toEqual([])
   })
@@ -82,7 +82,7 @@ describe('what a broker closed needs no other snapshots', () => {
 
 it('rebuilds a wrong time index, and reports it', async () => {
   const dir = copyFixture('broker-4.1.0/orders-none-0')
-  const good = folderBytes(dir)
+  const good = dirBytes(dir)
   const path = join(dir, '00000000000000000000.timeindex')
   const bytes = readFileSync(path)
   bytes.writeUInt8(bytes.readUInt8(7) ^ 1, 7)
@@ -93,7 +93,7 @@ it('rebuilds a wrong time index, and reports it', async () => {
   expect(run.stderr).toBe('')
   expect(run.stdout).toContain('00000000000000000000.index: it is missing')
   expect(run.stdout).toContain('00000000000000000000.timeindex: it differs from the log')
-  expect(folderBytes(dir)).toEqual(good)
+  expect(dirBytes(dir)).toEqual(good)
 })
 
 describe('a snapshot with a right checksum', () => {
@@ -127,7 +127,7 @@ describe('a snapshot with a right checksum', () => {
     })
     const run = await runCommand(Reindex, [dir, '--no-backup', ...flagsFor(config)])
     expect(run.stdout).toContain(NAME)
-    expect(folderBytes(dir)).toEqual(folderBytes(after))
+    expect(dirBytes(dir)).toEqual(dirBytes(after))
   })
 
   it('is kept if it has its entries in another order', async () => {
@@ -139,8 +139,8 @@ describe('a snapshot with a right checksum', () => {
         bytes.subarray(HEADER_BYTES, second),
       ]),
     )
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     await runCommand(Reindex, [dir, '--no-backup', ...flagsFor(config)])
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 })

@@ -1,5 +1,5 @@
 import { it } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE, SEED } from '../support/part.ts'
 import { Sequence } from '../support/repair-model/sequence.ts'
 
@@ -12,6 +12,6 @@ const RARE = [6, 107, 129, 134, 508, 1083, 1466]
 it.each([...new Set([...Array.from({ length: RUNS }, (_, i) => SEED + i), ...RARE])])(
   'consumers see the model after each command of sequence %i',
   async (seed) => {
-    await Sequence.run(temporaryFolder(), seed)
+    await Sequence.run(temporaryDir(), seed)
   },
 )

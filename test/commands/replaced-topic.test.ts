@@ -13,7 +13,7 @@ import {
   writePartitionMetadata,
 } from '../../src/storage/index.ts'
 import { writeNumberedLog } from '../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { withPieces } from '../support/pieces.ts'
 import { runLine } from '../support/readers.ts'
 
@@ -29,21 +29,21 @@ function writePartition(dir: string, isReplacement = false): void {
 
 /** A directory with `a-0` and `t-0`, in which `t-0` is changed when the last segment of a partition is first opened. */
 function changedAt(partition: string, change = replace): { root: string; out: string } {
-  const home = temporaryFolder()
-  const root = join(home, 'data')
-  for (const name of ['a-0', 't-0']) writePartition(join(root, name))
+  const home = temporaryDir()
+  const logDir = join(home, 'data')
+  for (const name of ['a-0', 't-0']) writePartition(join(logDir, name))
   writePartition(join(home, 't-0'), true)
   const open = diskFileSystem.open.bind(diskFileSystem)
   const spy = vi.spyOn(diskFileSystem, 'open').mockImplementation((path, mode) => {
-    if (path === join(root, partition, logFileName(1n))) {
+    if (path === join(logDir, partition, logFileName(1n))) {
       spy.mockRestore()
-      renameSync(join(root, 't-0'), join(home, 'deleted'))
+      renameSync(join(logDir, 't-0'), join(home, 'deleted'))
       change(home)
     }
     return open(path, mode)
   })
   onTestFinished(() => spy.mockRestore())
-  return { root, out: join(home, 'out') }
+  return { root: logDir, out: join(home, 'out') }
 }
 
 function replace(home: string): void {
@@ -67,9 +67,9 @@ describe.each([
     'copy ROOT OUT',
     'redact ROOT --output OUT',
   ])('fails "%s"', async (words) => {
-    const { root, out } = changedAt(partition)
+    const { root: logDir, out } = changedAt(partition)
     const line = words.replace(/(ROOT|OUT)(\S*)/g, (_, name, rest: string) =>
-      shellQuoted((name === 'ROOT' ? root : out) + rest),
+      shellQuoted((name === 'ROOT' ? logDir : out) + rest),
     )
     const { exitStatus, stdout, stderr } = await runLine(line)
     expect(stderr).toContain(REPLACED)
@@ -81,17 +81,17 @@ describe.each([
   })
 
   it('is left out of a dump that has shown none of it', async () => {
-    const { root } = changedAt(partition)
+    const { root: logDir } = changedAt(partition)
     const { exitStatus, stdout, stderr } = await runLine(
-      `dump ${shellQuoted(root)} --print-data-log`,
+      `dump ${shellQuoted(logDir)} --print-data-log`,
     )
     expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('t-0 was deleted')])
     expect(stdout).not.toContain('t-0')
   })
 
   it('fails a read on several threads', async () => {
-    const { root } = changedAt(partition)
-    const read = () => runLine(`read ${shellQuoted(root)} --threads 2`)
+    const { root: logDir } = changedAt(partition)
+    const read = () => runLine(`read ${shellQuoted(logDir)} --threads 2`)
     const { result } = await withPieces(50, 'ahead', read)
     expect([result.exitStatus, result.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
     expect(result.stdout).not.toMatch(/\bw\d\b/)
@@ -100,8 +100,8 @@ describe.each([
   it('fails a restore', async () => {
     const broker = await startBroker()
     onTestFinished(() => broker.close())
-    const { root } = changedAt(partition)
-    const run = await runLine(`restore ${shellQuoted(root)} -b ${broker.bootstrapServers.join()}`)
+    const { root: logDir } = changedAt(partition)
+    const run = await runLine(`restore ${shellQuoted(logDir)} -b ${broker.bootstrapServers.join()}`)
     expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
   })
 
@@ -111,33 +111,33 @@ describe.each([
   })
 
   it('rejects exportRecords()', async () => {
-    const { root, out } = changedAt(partition)
-    await expect(exportRecords(root, { output: `${out}.ndjson` })).rejects.toThrow(REPLACED)
+    const { root: logDir, out } = changedAt(partition)
+    await expect(exportRecords(logDir, { output: `${out}.ndjson` })).rejects.toThrow(REPLACED)
   })
 })
 
 it('takes a new log without a topic id for a deletion', async () => {
-  const { root } = changedAt('a-0', (home) => {
+  const { root: logDir } = changedAt('a-0', (home) => {
     mkdirSync(join(home, 'data', 't-0'))
     writeFileSync(join(home, 'data', 't-0', logFileName(0n)), '')
   })
-  const { stderr } = await runLine(`read ${shellQuoted(root)}`)
+  const { stderr } = await runLine(`read ${shellQuoted(logDir)}`)
   expect(stderr).toContain('t-0 was deleted while it was read')
 })
 
 it('reads a partition that has only lost the file with its topic id', async () => {
-  const { root } = changedAt('a-0', (home) => {
+  const { root: logDir } = changedAt('a-0', (home) => {
     rmSync(join(home, 'deleted', PARTITION_METADATA_NAME))
     renameSync(join(home, 'deleted'), join(home, 'data', 't-0'))
   })
-  expect(await runLine(`read ${shellQuoted(root)} --count`)).toMatchObject({
+  expect(await runLine(`read ${shellQuoted(logDir)} --count`)).toMatchObject({
     exitStatus: 0,
     stdout: '4\n',
   })
 })
 
 it('--follow reads the new topic', async () => {
-  const { root } = changedAt('a-0')
-  const run = await runLine(`read ${shellQuoted(root)} --follow -c 4 --template '%t %s,'`)
+  const { root: logDir } = changedAt('a-0')
+  const run = await runLine(`read ${shellQuoted(logDir)} --follow -c 4 --template '%t %s,'`)
   expect(run).toMatchObject({ exitStatus: 0, stdout: 'a v0,t w0,a v1,t w1,' })
 })

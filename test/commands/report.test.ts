@@ -6,9 +6,9 @@ import { partitionPicture } from '../../src/operations/report/partition.ts'
 import { resolvePath, type PartitionPath } from '../../src/sources/locate/resolve-path.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const PAYMENTS = join(ROOT, 'payments-0')
@@ -18,7 +18,7 @@ async function pageOf(
   path: string,
   ...flags: readonly string[]
 ): Promise<{ readonly page: string; readonly run: CommandRun }> {
-  const file = join(temporaryFolder(), 'report.html')
+  const file = join(temporaryDir(), 'report.html')
   const run = await runCommand(Report, [path, '--html', file, ...NOW, ...flags])
   return { run, page: existsSync(file) ? readFileSync(file, 'utf8') : '' }
 }
@@ -101,10 +101,10 @@ it('a damaged log has a page, and status 3', async () => {
 })
 
 it('names of directories are text', async () => {
-  const root = join(temporaryFolder(), `<b title='x'>&"\u202e`)
-  mkdirSync(root)
-  cpSync(join(ROOT, 'keyed-0'), join(root, '<i onload=x>-0'), { recursive: true })
-  const { page } = await pageOf(root)
+  const logDir = join(temporaryDir(), `<b title='x'>&"\u202e`)
+  mkdirSync(logDir)
+  cpSync(join(ROOT, 'keyed-0'), join(logDir, '<i onload=x>-0'), { recursive: true })
+  const { page } = await pageOf(logDir)
   expect(unclosed(page)).toEqual([])
   expect(page).not.toMatch(/<i onload|<b title|\u202e/)
   expect(page).toContain('&lt;i onload=x&gt;-0')
@@ -112,10 +112,10 @@ it('names of directories are text', async () => {
 
 describe('the file', () => {
   it('is not overwritten without --force, and the directory is only read', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const file = join(dir, 'page.html')
     writeFileSync(file, 'mine')
-    const before = folderBytes(PAYMENTS)
+    const before = dirBytes(PAYMENTS)
     const refused = await runCommand(Report, [PAYMENTS, '--html', file])
     expect(refused).toMatchObject({ exitStatus: 2, stdout: '' })
     expect(refused.stderr).toContain('--force overwrites it')
@@ -123,11 +123,11 @@ describe('the file', () => {
     expect((await runCommand(Report, [PAYMENTS, '--html', file, '--force'])).exitStatus).toBe(0)
     expect(readFileSync(file, 'utf8')).toMatch(/^<!doctype html>[^]*<\/html>\n$/)
     expect(readdirSync(dir)).toEqual(['page.html'])
-    expect(folderBytes(PAYMENTS)).toEqual(before)
+    expect(dirBytes(PAYMENTS)).toEqual(before)
   })
 
   it('is not there if the path is not a directory of logs', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const run = await runCommand(Report, [join(dir, 'none'), '--html', join(dir, 'page.html')])
     expect(run.exitStatus).toBe(1)
     expect(readdirSync(dir)).toEqual([])
@@ -137,7 +137,7 @@ describe('the file', () => {
 it('many segments are drawn in groups', () => {
   const { segments, records, bytes } = run(
     partitionPicture(diskFileSystem, resolvePath(PAYMENTS, diskFileSystem) as PartitionPath, {
-      mostBlocks: 10,
+      maxBlocks: 10,
     }),
   )
   expect(segments).toHaveLength(9)

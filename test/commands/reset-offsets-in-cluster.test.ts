@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Groups from '../../src/commands/groups.ts'
 import { failNext } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { numbered, put } from '../support/follower.ts'
 import { memberOf, newTarget, writtenLog } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -41,7 +41,7 @@ test.each([
 })
 
 test('an exported plan creates a group, also while its coordinator moves', async () => {
-  const [cluster, file] = [await running(), join(temporaryFolder(), 'plan.csv')]
+  const [cluster, file] = [await running(), join(temporaryDir(), 'plan.csv')]
   writeFileSync(file, (await reset(cluster, '--group g --topic t --to-current --export')).stdout)
   cluster.broker.intercept('OffsetCommit', failNext(1, 'NOT_COORDINATOR'))
   expect((await reset(cluster, '--group h --execute --from-file', file)).stderr).toContain(

@@ -12,8 +12,8 @@ import { livePartitions } from '../../src/sources/locate/nodes.ts'
 import { Log, logFileName, PartitionWriter } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { sourceAt } from '../support/folders/on-disk.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -52,7 +52,7 @@ async function committed(dirs: readonly string[], group: string): Promise<Record
 }
 
 function fileWith(content: string | Buffer): string {
-  const path = join(temporaryFolder(), 'offsets.csv')
+  const path = join(temporaryDir(), 'offsets.csv')
   writeFileSync(path, content)
   return path
 }
@@ -60,8 +60,8 @@ function fileWith(content: string | Buffer): string {
 const groupFlags = (ids: readonly string[]): string[] => ids.flatMap((id) => ['--group', id])
 
 describe('the plan', () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderState(root)
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(logDir)
 
   // The log has offsets 137 to 399.
   it.each<readonly [readonly string[], number]>([
@@ -74,14 +74,14 @@ describe('the plan', () => {
     [['--to-datetime', '1970-01-02T00:00:00.000'], 137],
     [['--to-datetime', '2100-01-01T00:00:00.000+02:00'], 400],
   ])('for %j is offset %i, and changes nothing', async (flags, offset) => {
-    expect(await planned([root], '--topic', 'trimmed', ...flags)).toEqual({ 'trimmed-0': offset })
-    expect(folderState(root)).toEqual(before)
+    expect(await planned([logDir], '--topic', 'trimmed', ...flags)).toEqual({ 'trimmed-0': offset })
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('finds the first record of a time', async () => {
     // A record every 250 ms.
     const flags = ['--topic', 'orders-none', '--to-datetime', '2026-01-01T00:00:10.001']
-    expect(await planned([root], ...flags)).toEqual({ 'orders-none-0': 41 })
+    expect(await planned([logDir], ...flags)).toEqual({ 'orders-none-0': 41 })
   })
 
   it('is refused if the first record of a time may lie in a damaged batch', async () => {
@@ -103,13 +103,13 @@ describe('the plan', () => {
     ['P99999D', 0],
   ])('goes back by %s to offset %i', async (duration, offset) => {
     const flags = ['--by-duration', duration, '--now', '2026-01-02T00:00:10Z']
-    expect(await planned([root], '--topic', 'orders-none', ...flags)).toEqual({
+    expect(await planned([logDir], '--topic', 'orders-none', ...flags)).toEqual({
       'orders-none-0': offset,
     })
   })
 
   it('is a table, and says what it has moved into the log', async () => {
-    const { stdout, stderr } = await reset([root], '--topic', 'trimmed', '--to-offset', '5')
+    const { stdout, stderr } = await reset([logDir], '--topic', 'trimmed', '--to-offset', '5')
     expect(stdout).toMatch(/billing +trimmed +0 +none +137\n\nNothing was changed\. --execute/)
     expect(stderr).toContain('trimmed-0 starts at offset 137, which is taken in place of 5')
   })
@@ -129,10 +129,10 @@ describe('the plan', () => {
     [['--topic', 'trimmed', '--shift-by', '1'], 'the group has no offset there'],
     [['--group', 'new', '--all-topics', '--to-latest'], 'has no committed offsets'],
   ])('is refused for %j', async (flags, words) => {
-    const { stderr, exitStatus } = await reset([root], ...flags, '--execute')
+    const { stderr, exitStatus } = await reset([logDir], ...flags, '--execute')
     expect(stderr).toContain(words)
     expect(exitStatus).toBe(2)
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('knows the true start of a tiered topic, and looks up no time there', async () => {
@@ -179,7 +179,7 @@ describe('--execute', () => {
 
   it('is refused where the group or a log is on a disk that was not named', async () => {
     const { top, first, second } = jbodNode()
-    const before = folderState(top)
+    const before = dirState(top)
     const flags = ['--all-topics', '--to-earliest', '--execute']
     expect((await reset([first], ...flags)).stderr).toMatch(
       /is kept in __consumer_offsets-1, which is in/,
@@ -187,26 +187,29 @@ describe('--execute', () => {
     expect((await reset([second], ...flags)).stderr).toMatch(
       /orders-0 is in .* its offsets are not known/,
     )
-    expect(folderState(top)).toEqual(before)
+    expect(dirState(top)).toEqual(before)
     rmSync(join(first, '__cluster_metadata-0'), { recursive: true })
     expect((await reset([first, second], ...flags)).stderr).toContain('there is no metadata log')
   })
 
   it("is refused where the group's partition has other replicas", () => {
-    const root = copyFixture('broker-4.1.0')
-    const { roots, node } = sourceAt([root]).node()
+    const logDir = copyFixture('broker-4.1.0')
+    const { logDirs, node } = sourceAt([logDir]).node()
     const partitions = node.topic('__consumer_offsets')?.partitions
     const home = coordinatorPartition('billing', partitions?.size ?? 1)
     const state = partitions?.get(home)
     if (state !== undefined) partitions?.set(home, { ...state, replicas: [1, 2, 3] })
-    const before = folderState(root)
+    const before = dirState(logDir)
     const request = { groupIds: ['billing'], scope: 'committed', goal: { kind: 'latest' } } as const
     expect(() =>
-      resetOffsets({ roots, node }, { ...request, execute: true, brokerIsStopped: false, now: 0n }),
+      resetOffsets(
+        { logDirs, node },
+        { ...request, execute: true, brokerIsStopped: false, now: 0n },
+      ),
     ).toThrow(
       'has replicas on brokers 1, 2 and 3: offsets that are written to one replica are truncated',
     )
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('is refused beside a running broker', async () => {
@@ -291,18 +294,18 @@ describe('--all-groups', () => {
 
   it('is refused if a disk was not named, or a partition has other replicas', () => {
     const { top, first, second } = jbodNode()
-    const before = folderState(top)
+    const before = dirState(top)
     expect(() => resetOffsets(sourceAt([first]).node(), request)).toThrow('another log directory')
     const named = sourceAt([first, second]).node()
     Object.assign(named.node.topic('__consumer_offsets')?.partitions.get(1) ?? {}, {
       replicas: [1, 2],
     })
     expect(() => resetOffsets(named, request)).toThrow('has replicas on brokers 1 and 2')
-    expect(folderState(top)).toEqual(before)
+    expect(dirState(top)).toEqual(before)
   })
 
   it('opens and replays no more logs for more groups', async () => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const spies = [
       vi.spyOn(Log, 'open'),
       vi.spyOn(PartitionWriter, 'open'),
@@ -312,28 +315,28 @@ describe('--all-groups', () => {
     const callsFor = async (length: number): Promise<number[]> => {
       for (const spy of spies) spy.mockClear()
       const groups = groupFlags(Array.from({ length }, (_, i) => `g${i}`))
-      await reset([root], ...groups, '--topic', 'trimmed', '--to-latest', '--execute')
-      await reset([root], '--all-groups', '--all-topics', '--to-earliest', '--execute')
+      await reset([logDir], ...groups, '--topic', 'trimmed', '--to-latest', '--execute')
+      await reset([logDir], '--all-groups', '--all-topics', '--to-earliest', '--execute')
       return spies.map(({ mock }) => mock.calls.length)
     }
     expect(await callsFor(20)).toEqual(await callsFor(200))
-    expect(await committed([root], 'g199')).toEqual({ 'trimmed-0': 137 })
+    expect(await committed([logDir], 'g199')).toEqual({ 'trimmed-0': 137 })
   })
 })
 
 describe('--export', () => {
   it('prints only the rows, without the group if one is named', async () => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const flags = ['--topic', 'trimmed', '--to-offset', '5', '--export']
-    expect((await reset([root], ...flags, '--execute')).stdout).toBe('trimmed,0,137\n')
-    expect((await reset([root], ...groupFlags(['a', 'b,"c"']), ...flags)).stdout).toBe(
+    expect((await reset([logDir], ...flags, '--execute')).stdout).toBe('trimmed,0,137\n')
+    expect((await reset([logDir], ...groupFlags(['a', 'b,"c"']), ...flags)).stdout).toBe(
       'a,trimmed,0,137\n"b,""c""",trimmed,0,137\n',
     )
-    expect((await reset([root], ...flags, '--json')).exitStatus).toBe(2)
+    expect((await reset([logDir], ...flags, '--json')).exitStatus).toBe(2)
   })
 
   it('saves what --from-file restores, whatever the groups are called', async () => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const names = [
       'a',
       ' a ',
@@ -348,7 +351,7 @@ describe('--export', () => {
     ]
     for (const [i, name] of names.entries())
       await reset(
-        [root],
+        [logDir],
         '--group',
         name,
         '--topic',
@@ -357,13 +360,13 @@ describe('--export', () => {
         `${200 + i}`,
         '--execute',
       )
-    const saved = (await reset([root], ...SAVE_ALL)).stdout
-    await reset([root], '--all-groups', '--all-topics', '--to-earliest', '--execute')
-    expect(await committed([root], 'a,b')).toEqual({ 'trimmed-0': 137 })
-    await reset([root], '--all-groups', '--from-file', fileWith(saved), '--execute')
+    const saved = (await reset([logDir], ...SAVE_ALL)).stdout
+    await reset([logDir], '--all-groups', '--all-topics', '--to-earliest', '--execute')
+    expect(await committed([logDir], 'a,b')).toEqual({ 'trimmed-0': 137 })
+    await reset([logDir], '--all-groups', '--from-file', fileWith(saved), '--execute')
     for (const [i, name] of names.entries())
-      expect(await committed([root], name)).toEqual({ 'trimmed-0': 200 + i })
-    expect((await reset([root], ...SAVE_ALL)).stdout).toBe(saved)
+      expect(await committed([logDir], name)).toEqual({ 'trimmed-0': 200 + i })
+    expect((await reset([logDir], ...SAVE_ALL)).stdout).toBe(saved)
   })
 
   it('keeps all digits of an offset', () => {
@@ -374,8 +377,8 @@ describe('--export', () => {
 })
 
 describe('--from-file', () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderState(root)
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(logDir)
 
   it.each<readonly [string, string | Buffer]>([
     ['no last line end', 'keyed,1,7\ntrimmed,0,5'],
@@ -390,7 +393,7 @@ describe('--from-file', () => {
     ['a repeated row', 'keyed,1,7\ntrimmed,0,5\nkeyed,1,7\n'],
     ['commas in a name', 'a,b,c,d;keyed;0;1\nbilling;keyed;1;7\nbilling;trimmed;0;5\n'],
   ])('reads a file with %s', async (_, content) => {
-    expect(await planned([root], '--from-file', fileWith(content))).toEqual({
+    expect(await planned([logDir], '--from-file', fileWith(content))).toEqual({
       'keyed-1': 7,
       'trimmed-0': 137,
     })
@@ -411,24 +414,30 @@ describe('--from-file', () => {
     ['other,keyed,0,1', 'only has rows of groups that --group does not name: "other"'],
   ])('refuses %j', async (content, words) => {
     const { stderr, exitStatus } = await reset(
-      [root],
+      [logDir],
       '--from-file',
       fileWith(content),
       '--execute',
     )
     expect(stderr).toContain(words)
     expect(exitStatus).toBe(2)
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('needs a group in each row for several groups', async () => {
-    const { stderr } = await reset([root], '--all-groups', '--from-file', fileWith('keyed,0,1'))
+    const { stderr } = await reset([logDir], '--all-groups', '--from-file', fileWith('keyed,0,1'))
     expect(stderr).toContain('name no group')
   })
 
   it('notes the rows and the groups that it leaves out', async () => {
     const path = fileWith('billing,keyed,0,1\ngone,keyed,0,2\n')
-    const { stdout, stderr } = await reset([root], '--all-groups', '--from-file', path, '--export')
+    const { stdout, stderr } = await reset(
+      [logDir],
+      '--all-groups',
+      '--from-file',
+      path,
+      '--export',
+    )
     expect(stdout).toBe('billing,keyed,0,1\n')
     expect(stderr).toContain('--all-groups does not find here are left out: "gone"')
     expect(stderr).toContain(`without a row in ${path} are left out: billing-kip848 and txgroup`)
@@ -436,9 +445,9 @@ describe('--from-file', () => {
 })
 
 it('commits no group if the batch of a later one is too large', () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderState(root)
-  const homes = livePartitions(sourceAt([root]).node()).filter(
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(logDir)
+  const homes = livePartitions(sourceAt([logDir]).node()).filter(
     ({ topic }) => topic === '__consumer_offsets',
   )
   const offsets = Array.from({ length: 30_000 }, (_, partition) => ({
@@ -452,5 +461,5 @@ it('commits no group if the batch of a later one is too large', () => {
   expect(() => commitOffsets(byHome, [], undefined, { now: 0n, brokerIsStopped: false })).toThrow(
     'the offsets of the group large take',
   )
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
 })

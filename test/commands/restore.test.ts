@@ -10,9 +10,9 @@ import Restore from '../../src/commands/restore.ts'
 import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { copyFixture, DAMAGES, FIXTURES } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const NOW = ['--now', '2026-01-02T00:00:00Z']
 
@@ -35,17 +35,17 @@ describe('every byte is as it was before', () => {
     ['compact', Compact, 'broker-4.1.0/orders-none-0', ['--config', 'cleanup.policy=compact']],
   ] as const)('after %s', async (_, command, fixture, flags) => {
     const dir = copyFixture(fixture)
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     expect(await runCommand(command, [dir, ...flags, ...NOW])).toMatchObject({ exitStatus: 0 })
-    expect(folderBytes(dir)).not.toEqual(before)
+    expect(dirBytes(dir)).not.toEqual(before)
     const backup = backupIn(dir)
     const dry = await runCommand(Restore, [backup, '--dry-run'])
     expect(dry).toMatchObject({ stderr: '', exitStatus: 0 })
-    expect(folderBytes(dir)).not.toEqual(before)
+    expect(dirBytes(dir)).not.toEqual(before)
     const run = await runCommand(Restore, [backup])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
     expect(dry.stdout.split('\n')[0]).toBe(run.stdout.split('\n')[0])
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
     expect(readdirSync(dir).filter((name) => name.startsWith('kafkats'))).toEqual([])
   })
 
@@ -55,18 +55,18 @@ describe('every byte is as it was before', () => {
     ['index-not-multiple', Reindex],
   ] as const)('after a repair of %s', async (name, command) => {
     const damaged = DAMAGES.find((each) => each.name === name)?.before ?? ''
-    const dir = join(temporaryFolder(), basename(damaged))
+    const dir = join(temporaryDir(), basename(damaged))
     cpSync(damaged, dir, { recursive: true })
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     await runCommand(command, [dir, ...NOW, ...(command === Recover ? ['--yes'] : [])])
     const run = await runCommand(Restore, [backupIn(dir)])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   test('after two commands, the last one first', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     await runCommand(Truncate, [dir, '--to-offset', '300', '--now', '2026-01-01T00:00:00Z'])
     const first = backupIn(dir)
     await runCommand(Truncate, [dir, '--to-offset', '200', '--now', '2026-01-01T00:00:01Z'])
@@ -78,7 +78,7 @@ describe('every byte is as it was before', () => {
     expect((await runCommand(Restore, [first])).exitStatus).toBe(1)
     await runCommand(Restore, [backupIn(dir)])
     expect((await runCommand(Restore, [first])).exitStatus).toBe(0)
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 })
 
@@ -90,16 +90,16 @@ test.each([
 ] as const)(
   'a log directory knows of the partition what it knew before %s',
   async (_, command, name, flags) => {
-    const root = join(temporaryFolder(), 'root')
-    cpSync(`${FIXTURES}/broker-4.1.0`, root, { recursive: true })
-    const dir = join(root, name)
-    const before = [folderBytes(root), folderBytes(dir)]
+    const logDir = join(temporaryDir(), 'root')
+    cpSync(`${FIXTURES}/broker-4.1.0`, logDir, { recursive: true })
+    const dir = join(logDir, name)
+    const before = [dirBytes(logDir), dirBytes(dir)]
     const { stdout } = await runCommand(Offsets, [dir])
     expect(await runCommand(command, [dir, ...flags, ...NOW])).toMatchObject({ exitStatus: 0 })
-    expect(folderBytes(root)).not.toEqual(before[0])
+    expect(dirBytes(logDir)).not.toEqual(before[0])
     const run = await runCommand(Restore, [backupIn(dir), '--json'])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
-    expect([folderBytes(root), folderBytes(dir)]).toEqual(before)
+    expect([dirBytes(logDir), dirBytes(dir)]).toEqual(before)
     expect((await runCommand(Offsets, [dir])).stdout).toBe(stdout)
   },
 )
@@ -109,11 +109,11 @@ describe('nothing is changed', () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
     await runCommand(Truncate, [dir, '--to-offset', '300'])
     await runCommand(Append, [dir], { stdin: 'newer\n' })
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const run = await runCommand(Restore, [backupIn(dir)])
     expect(run).toMatchObject({ stdout: '', exitStatus: 1 })
     expect(run.stderr).toContain('was written to after')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   test.each([
@@ -128,7 +128,7 @@ describe('nothing is changed', () => {
   ])('if there is %s', async (what, message, change) => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
     await runCommand(Truncate, [dir, '--to-offset', '300'])
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const backup = backupIn(dir)
     const manifest = join(backup, 'manifest.json')
     const text = change(readFileSync(manifest, 'utf8'))
@@ -141,6 +141,6 @@ describe('nothing is changed', () => {
     const run = await runCommand(Restore, [text === undefined ? dir : backup])
     expect(run.stderr).toContain(message)
     expect(run.exitStatus).not.toBe(0)
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 })

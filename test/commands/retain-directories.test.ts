@@ -7,8 +7,8 @@ import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
 import { tearLastBatch } from '../support/folders/torn.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -17,24 +17,24 @@ import { succeeds } from '../support/succeeds.ts'
 const ALL = ['--config=retention.bytes=0', '--no-backup']
 
 it('shows the topics by what they free, asks once, and then frees that', async () => {
-  const root = join(threeNodes(), 'node-1')
-  const before = folderState(root)
-  const refused = await runCommand(Retain, [root, ...ALL], { terminal: true, stdin: 'n\n' })
+  const logDir = join(threeNodes(), 'node-1')
+  const before = dirState(logDir)
+  const refused = await runCommand(Retain, [logDir, ...ALL], { terminal: true, stdin: 'n\n' })
   expect(refused.stderr).toMatch(/\norders .*\npayments .*\nquiet /)
   expect(refused.exitStatus).toBe(1)
-  await succeeds(Retain, root, ...ALL, '--dry-run')
-  expect(folderState(root)).toEqual(before)
-  const agreed = await runCommand(Retain, [root, ...ALL], { terminal: true, stdin: 'y\n' })
+  await succeeds(Retain, logDir, ...ALL, '--dry-run')
+  expect(dirState(logDir)).toEqual(before)
+  const agreed = await runCommand(Retain, [logDir, ...ALL], { terminal: true, stdin: 'y\n' })
   expect(agreed.stderr.match(/Do it\?/g)).toHaveLength(1)
   expect(agreed.stdout).toContain(`Removed ${/would remove (.*)/.exec(refused.stderr)?.[1]}`)
-  expect(await succeeds(Read, root, '--topic=orders', '--count')).toBe('0\n')
-  expect(await succeeds(Retain, root, ...ALL)).toContain('No segment is removed.')
-  await succeeds(Verify, root, '--fail-on=warning')
+  expect(await succeeds(Read, logDir, '--topic=orders', '--count')).toBe('0\n')
+  expect(await succeeds(Retain, logDir, ...ALL)).toContain('No segment is removed.')
+  await succeeds(Verify, logDir, '--fail-on=warning')
 })
 
 it('spares compacted, internal and stray partitions on every disk, unless the topic is named', async () => {
   const first = join(threeNodes(), 'node-1')
-  const second = join(temporaryFolder(), 'far/away')
+  const second = join(temporaryDir(), 'far/away')
   cpSync(join(first, 'meta.properties'), join(second, 'meta.properties'))
   rmSync(join(first, 'cleaner-offset-checkpoint'))
   const moves = {
@@ -43,17 +43,17 @@ it('spares compacted, internal and stray partitions on every disk, unless the to
     'quiet-0': `quiet-0.${'a'.repeat(32)}-stray`,
   }
   for (const [from, to] of Object.entries(moves)) renameSync(join(first, from), join(second, to))
-  const before = folderState(second)
+  const before = dirState(second)
   const argv = [first, second, ...ALL, '--config=cleanup.policy=delete']
   expect(await succeeds(Retain, ...argv)).toContain('Spared as compacted: profiles.')
-  expect(folderState(second)).toEqual(before)
+  expect(dirState(second)).toEqual(before)
   await succeeds(Retain, ...argv, '--topic=profiles')
   expect(await succeeds(Read, join(second, 'profiles-0'), '--count')).toBe('0\n')
 })
 
 it('spares tiered topics', async () => {
-  const root = join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
-  expect(await succeeds(Retain, root, ...ALL, '--dry-run')).toContain('Spared as tiered')
+  const logDir = join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
+  expect(await succeeds(Retain, logDir, ...ALL, '--dry-run')).toContain('Spared as tiered')
 })
 
 it('assumes no limit', async () => {
@@ -71,8 +71,8 @@ it('says that backups keep the space', async () => {
 })
 
 it('says that it cuts the torn batch which a full disk has left', async () => {
-  const root = copyFixture('broker-4.1.0')
-  tearLastBatch(join(root, 'orders-lz4-0'))
+  const logDir = copyFixture('broker-4.1.0')
+  tearLastBatch(join(logDir, 'orders-lz4-0'))
   const flags = ['--topic=orders-lz4', '--config=retention.bytes=100000', '--broker-is-stopped']
-  expect(await succeeds(Retain, root, ...flags)).toContain('truncated at byte 10355')
+  expect(await succeeds(Retain, logDir, ...flags)).toContain('truncated at byte 10355')
 })

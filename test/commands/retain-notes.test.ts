@@ -18,8 +18,8 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { logFileName, timeIndexFileName } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -41,23 +41,23 @@ async function followHint(text: string): Promise<void> {
 }
 
 it('keeps the state of applications to its own limits, unless its topic is named', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const topics = {
     archive: { config: { 'retention.ms': '-1' } },
     windows: { config: { 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' } },
     [KSQL]: { config: { 'retention.ms': '-1' } },
   }
-  await (await startBroker({ dir: root, topics })).close()
-  const dirs = Object.keys(topics).map((topic) => join(root, `${topic}-0`))
+  await (await startBroker({ dir: logDir, topics })).close()
+  const dirs = Object.keys(topics).map((topic) => join(logDir, `${topic}-0`))
   for (const dir of dirs)
     await succeeds(Append, dir, '--key=k', '--value=v', '--timestamp=2020-01-01T00:00Z')
   const [soon, later] = ['--now=2020-01-01T01:00Z', '--now=2020-01-03T00:00Z']
-  const plan = await beforeQuestion(root, ALL, soon)
+  const plan = await beforeQuestion(logDir, ALL, soon)
   expect(plan).toContain('overrides the unlimited retention of archive ')
   expect(plan).toContain(`does not lower the limits of ${KSQL} and windows`)
   for (const [argv, counts] of [
     [
-      [root, soon],
+      [logDir, soon],
       [0, 1, 1],
     ],
     [
@@ -65,11 +65,11 @@ it('keeps the state of applications to its own limits, unless its topic is named
       [0, 1, 1],
     ],
     [
-      [root, later],
+      [logDir, later],
       [0, 0, 1],
     ],
     [
-      [root, soon, `--topic=${KSQL}`],
+      [logDir, soon, `--topic=${KSQL}`],
       [0, 0, 0],
     ],
   ] as const) {
@@ -79,62 +79,62 @@ it('keeps the state of applications to its own limits, unless its topic is named
 })
 
 it('spares by the readable part of damaged metadata, and says when it has none', async () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, 'cleaner-offset-checkpoint'))
-  const log = join(root, '__cluster_metadata-0', logFileName(0n))
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, 'cleaner-offset-checkpoint'))
+  const log = join(logDir, '__cluster_metadata-0', logFileName(0n))
   const bytes = readFileSync(log)
   writeFileSync(log, bytes.fill('x', bytes.length - 900, bytes.length - 898))
-  const plan = await beforeQuestion(root, ALL)
+  const plan = await beforeQuestion(logDir, ALL)
   expect(plan).toContain('the metadata log is damaged')
   expect(plan).toContain('Spared as compacted: compacted.')
-  expect(await succeeds(Retain, join(root, 'compacted-0'), ALL, '--json')).toMatch(
+  expect(await succeeds(Retain, join(logDir, 'compacted-0'), ALL, '--json')).toMatch(
     /"segmentsRemoved": ?0/,
   )
   rmSync(join(log, '..'), { recursive: true })
-  expect(await beforeQuestion(root, ALL)).toMatch(/the configs of .* are unknown/)
+  expect(await beforeQuestion(logDir, ALL)).toMatch(/the configs of .* are unknown/)
 })
 
 it('needs a topic or consent for a whole directory without metadata', async () => {
   const withoutMetadata = (): { root: string; metadata: string } => {
-    const [root, metadata] = [copyFixture('broker-4.1.0'), temporaryFolder()]
-    rmSync(join(root, 'cleaner-offset-checkpoint'))
-    renameSync(join(root, '__cluster_metadata-0'), join(metadata, '__cluster_metadata-0'))
-    copyFileSync(join(root, 'meta.properties'), join(metadata, 'meta.properties'))
-    return { root, metadata }
+    const [logDir, metadata] = [copyFixture('broker-4.1.0'), temporaryDir()]
+    rmSync(join(logDir, 'cleaner-offset-checkpoint'))
+    renameSync(join(logDir, '__cluster_metadata-0'), join(metadata, '__cluster_metadata-0'))
+    copyFileSync(join(logDir, 'meta.properties'), join(metadata, 'meta.properties'))
+    return { root: logDir, metadata }
   }
-  const { root, metadata } = withoutMetadata()
-  const before = folderState(root)
-  const dirs = readdirSync(root).flatMap((name) => (/-\d+$/.test(name) ? join(root, name) : []))
-  for (const argv of [[root], [root, '--json'], [root, '--dry-run'], dirs]) {
+  const { root: logDir, metadata } = withoutMetadata()
+  const before = dirState(logDir)
+  const dirs = readdirSync(logDir).flatMap((name) => (/-\d+$/.test(name) ? join(logDir, name) : []))
+  for (const argv of [[logDir], [logDir, '--json'], [logDir, '--dry-run'], dirs]) {
     const { exitStatus, output } = await runCommand(Retain, [...argv, ALL, '--no-backup'])
     expect(output).toMatch(/up to \d+ records of .*compacted.*--topic.*--accept-loss/s)
     expect(exitStatus).toBe(3)
   }
-  await succeeds(Retain, root, ALL, '--dry-run', '--yes')
-  expect(folderState(root)).toEqual(before)
+  await succeeds(Retain, logDir, ALL, '--dry-run', '--yes')
+  expect(dirState(logDir)).toEqual(before)
 
   // This removes only a segment below the log start.
-  await succeeds(Retain, root, '--config=retention.bytes=1000000000')
-  await succeeds(Retain, root, ALL, '--topic=keyed')
-  await succeeds(Retain, join(root, 'orders-none-0'), join(root, 'payments-0'), ALL)
-  await succeeds(Retain, root, metadata, ALL)
-  expect(await countOf(join(root, 'compacted-0'))).toBeGreaterThan(0)
+  await succeeds(Retain, logDir, '--config=retention.bytes=1000000000')
+  await succeeds(Retain, logDir, ALL, '--topic=keyed')
+  await succeeds(Retain, join(logDir, 'orders-none-0'), join(logDir, 'payments-0'), ALL)
+  await succeeds(Retain, logDir, metadata, ALL)
+  expect(await countOf(join(logDir, 'compacted-0'))).toBeGreaterThan(0)
   for (const [flags, terminal] of [
     [['--yes'], false],
     [['--accept-loss'], false],
     [[], true],
   ] as const) {
-    const { root } = withoutMetadata()
-    await runCommand(Retain, [root, ALL, '--no-backup', ...flags], { terminal, stdin: 'y\n' })
-    expect(await countOf(join(root, 'compacted-0'))).toBe(0)
+    const { root: logDir } = withoutMetadata()
+    await runCommand(Retain, [logDir, ALL, '--no-backup', ...flags], { terminal, stdin: 'y\n' })
+    expect(await countOf(join(logDir, 'compacted-0'))).toBe(0)
   }
 })
 
 it('names a wrong time index, by which a broker would go', async () => {
-  const root = copyFixture('broker-4.1.0')
-  appendFileSync(join(root, 'orders-none-0', timeIndexFileName(0n)), Buffer.alloc(1200))
+  const logDir = copyFixture('broker-4.1.0')
+  appendFileSync(join(logDir, 'orders-none-0', timeIndexFileName(0n)), Buffer.alloc(1200))
   const argv = [
-    root,
+    logDir,
     '--topic=orders-none',
     '--config=retention.ms=604800000',
     '--now=2026-01-02T00:00Z',
@@ -150,11 +150,11 @@ it.each([
   ['keyed', 100, 'in one segment'],
   ['orders-none', 280_000, 'deletes the oldest'],
 ])('says what keeps %s above its limit, and how to free it', async (topic, limit, cause) => {
-  const root = copyFixture('broker-4.1.0')
-  const count = async () => Number(await succeeds(Read, root, `--topic=${topic}`, '--count'))
+  const logDir = copyFixture('broker-4.1.0')
+  const count = async () => Number(await succeeds(Read, logDir, `--topic=${topic}`, '--count'))
   const before = await count()
   const run = await runCommand(Retain, [
-    root,
+    logDir,
     `--topic=${topic}`,
     `--config=retention.bytes=${limit}`,
   ])
@@ -165,10 +165,10 @@ it.each([
 })
 
 it('names the backups and the renamed segments that still hold space', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const argv = [root, '--topic=orders-none', '--config=retention.bytes=100000']
+  const logDir = copyFixture('broker-4.1.0')
+  const argv = [logDir, '--topic=orders-none', '--config=retention.bytes=100000']
   await succeeds(Retain, ...argv)
-  const log = join(root, 'orders-none-0', logFileName(900n))
+  const log = join(logDir, 'orders-none-0', logFileName(900n))
   renameSync(log, `${log}.deleted`)
   const { stderr } = await runCommand(Retain, argv)
   expect(stderr).toMatch(/\.deleted files hold 6\d/)
@@ -186,25 +186,25 @@ it('names the loss, and not the arguments, if a cut segment cannot roll', async 
 })
 
 it('neither calls a topic with an empty cleanup.policy compacted, nor offers to compact it', async () => {
-  const root = temporaryFolder()
-  const dir = join(root, 'ledger-0')
+  const logDir = temporaryDir()
+  const dir = join(logDir, 'ledger-0')
   const topics = { ledger: { config: { 'cleanup.policy': '' } } }
-  await (await startBroker({ dir: root, topics })).close()
+  await (await startBroker({ dir: logDir, topics })).close()
   await succeeds(Append, dir, '--key=k', '--value=1', '--value=2')
   for (const [command, exitStatus, ...argv] of [
-    [Retain, 0, root, ALL],
-    [Retain, 0, root, ALL, '--topic=ledger'],
-    [Retain, 0, root],
+    [Retain, 0, logDir, ALL],
+    [Retain, 0, logDir, ALL, '--topic=ledger'],
+    [Retain, 0, logDir],
     [Retain, 0, dir, ALL],
     [Compact, 2, dir],
   ] as const) {
     const run = await runCommand(command, [...argv, '--yes'])
-    const text = (run.stdout + run.stderr).replace(/\s+/g, ' ').replaceAll(root, '')
+    const text = (run.stdout + run.stderr).replace(/\s+/g, ' ').replaceAll(logDir, '')
     expect(run.exitStatus, text).toBe(exitStatus)
     expect(text).toContain('cleanup.policy is empty')
     expect(text).not.toContain('compact')
   }
-  expect(JSON.parse(await succeeds(Retain, root, ALL, '--json'))).toMatchObject([
+  expect(JSON.parse(await succeeds(Retain, logDir, ALL, '--json'))).toMatchObject([
     { spared: 'empty-policy' },
     { spared: 'internal' },
   ])

@@ -39,23 +39,23 @@ describe.each([[['--dry-run']], [[]]])('a list with %j', (dryRun) => {
     [['--config=retention.ms=400000'], [0, 450]],
     [[BY_SIZE, '--config=retention.ms=400000'], [900]],
   ])('reads only the segments whose age decides: %j', async (limits, expected) => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const segmentsRead = watchReads()
-    await succeeds(Retain, root, ...FLAGS, ...limits, ...dryRun)
+    await succeeds(Retain, logDir, ...FLAGS, ...limits, ...dryRun)
     expect(segmentsRead()).toEqual(expected)
   })
 
   it('has the count of records in JSON', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const json = await succeeds(Retain, root, ...FLAGS, BY_SIZE, '--json', ...dryRun)
+    const logDir = copyFixture('broker-4.1.0')
+    const json = await succeeds(Retain, logDir, ...FLAGS, BY_SIZE, '--json', ...dryRun)
     expect(JSON.parse(json)).toMatchObject([{ removed: { records: 900 } }])
   })
 
   it.each(['verbose', 'torn'])('has it for a partition that it prints in full: %s', async (why) => {
-    const root = copyFixture('broker-4.1.0')
-    if (why === 'torn') tearLastBatch(join(root, PARTITION))
+    const logDir = copyFixture('broker-4.1.0')
+    if (why === 'torn') tearLastBatch(join(logDir, PARTITION))
     const flag = why === 'torn' ? '--broker-is-stopped' : '--verbose'
-    const argv = [root, ...FLAGS, BY_SIZE, flag, ...dryRun]
+    const argv = [logDir, ...FLAGS, BY_SIZE, flag, ...dryRun]
     const { stdout, stderr } = await runCommand(Retain, argv, { terminal: true, stdin: 'y\n' })
     expect(stdout).toMatch(/\n900 records (would be|were) removed/)
     expect(stderr.includes('\n900 records would be removed')).toBe(dryRun.length === 0)

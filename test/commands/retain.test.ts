@@ -8,9 +8,9 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { expectedBatches } from '../support/expected.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ORDERS = 'broker-4.1.0/orders-none-0'
 /** After every record of the fixtures. */
@@ -97,10 +97,10 @@ describe('a dry run', () => {
     'foretells what %o does, and touches nothing',
     async (settings) => {
       const dir = copyFixture(ORDERS)
-      const before = folderBytes(dir)
+      const before = dirBytes(dir)
       const argv = [dir, ...config(settings), ...NOW]
       const dry = await retain([...argv, '--dry-run'])
-      expect(folderBytes(dir)).toEqual(before)
+      expect(dirBytes(dir)).toEqual(before)
       const real = await retain(argv)
       expect({ ...dry, dryRun: undefined, backup: undefined }).toEqual({
         ...real,
@@ -115,32 +115,32 @@ describe('a dry run', () => {
 
 describe('in a log directory', () => {
   it('stops at the high watermark, and writes the log start', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'orders-none-0')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'orders-none-0')
     const [, second, third] = logsIn(dir).map((name) => Number(name.slice(0, 20)))
-    const checkpoint = join(root, 'replication-offset-checkpoint')
+    const checkpoint = join(logDir, 'replication-offset-checkpoint')
     const text = readFileSync(checkpoint, 'utf8')
     writeFileSync(
       checkpoint,
       text.replace('orders-none 0 2000', `orders-none 0 ${(third ?? 0) - 1}`),
     )
     const flags = [...config({ 'retention.ms': 1 }), ...NOW, '--broker-is-stopped']
-    const before = readFileSync(join(root, 'log-start-offset-checkpoint'), 'utf8')
+    const before = readFileSync(join(logDir, 'log-start-offset-checkpoint'), 'utf8')
     await retain([dir, ...flags, '--dry-run'])
-    expect(readFileSync(join(root, 'log-start-offset-checkpoint'), 'utf8')).toBe(before)
+    expect(readFileSync(join(logDir, 'log-start-offset-checkpoint'), 'utf8')).toBe(before)
     const result = await retain([dir, ...flags])
     expect(result).toMatchObject({ segmentsRemoved: 1, logStartOffset: second })
-    expect(readFileSync(join(root, 'log-start-offset-checkpoint'), 'utf8')).toBe(
+    expect(readFileSync(join(logDir, 'log-start-offset-checkpoint'), 'utf8')).toBe(
       `0\n2\ntrimmed 0 137\norders-none 0 ${second}\n`,
     )
     expect(existsSync(join(dir, '.lock'))).toBe(false)
-    expect(existsSync(join(root, '.lock'))).toBe(false)
+    expect(existsSync(join(logDir, '.lock'))).toBe(false)
   })
 
   it('removes what is below the log start, whatever the policy', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'trimmed-0')
-    const checkpoint = join(root, 'log-start-offset-checkpoint')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'trimmed-0')
+    const checkpoint = join(logDir, 'log-start-offset-checkpoint')
     const [, second] = logsIn(dir).map((name) => Number(name.slice(0, 20)))
     writeFileSync(checkpoint, `0\n1\ntrimmed 0 ${second}\n`)
     const flags = [...config({ 'cleanup.policy': 'compact' }), ...NOW]
@@ -154,12 +154,12 @@ describe('in a log directory', () => {
 describe('wrong usage', () => {
   it('is to give no retention setting', async () => {
     const dir = copyFixture(ORDERS)
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const run = await runCommand(Retain, [dir, '--config', 'segment.bytes=1000'])
     expect(run.exitStatus).toBe(2)
     expect(run.stdout).toBe('')
     expect(run.stderr).toContain('the log directory has none for the topic')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   it('is a topic that is not there, or a wrong setting', async () => {
@@ -189,7 +189,7 @@ describe('a dry run by age', () => {
     [1767225600000000000n, 'it looks like nanoseconds, not milliseconds), in the future', 0],
     [1796000000000n, 'has timestamp 2026-11-30T00:53:20.000Z', 0],
   ])('names the record that decides: %s', async (timestamp, reason, removed) => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     // Brokers up to 3.5 took any timestamp.
     const anyTime = { 'message.timestamp.after.max.ms': '9223372036854775807' }
     const log = Log.open(dir, { config: anyTime })

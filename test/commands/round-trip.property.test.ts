@@ -10,7 +10,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { COLUMN_KINDS, type ColumnKind, PARQUET_CODECS } from '../../src/formats/export/parquet.ts'
 import { exportRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { runs } from '../support/part.ts'
 
@@ -67,7 +67,7 @@ async function exported(
   name: string,
   flags: readonly string[],
 ): Promise<{ readonly file: string; readonly notes: string }> {
-  const base = temporaryFolder()
+  const base = temporaryDir()
   const [dir, file] = [join(base, 'from-0'), join(base, name)]
   // Only the rows of an export may have times that look like seconds.
   const stdin = lines
@@ -87,7 +87,7 @@ async function expectRoundTrip(
 ): Promise<void> {
   const { file, notes } = await exported(lines, name, flags)
   const printed = /"kafkats import DIR .*? (--[^"/]*)" reads/.exec(notes)?.[1]?.split(' ') ?? []
-  const dir = join(temporaryFolder(), 'to-0')
+  const dir = join(temporaryDir(), 'to-0')
   const { exitStatus, stderr } = await runCommand(Import, [dir, file, ...printed])
   expect(exitStatus, stderr).toBe(0)
   const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson', '--encoding', 'hex'])
@@ -178,8 +178,8 @@ test.each(['csv', 'tsv'])('a %s file has no formula, and its records come back',
 })
 
 test('exportRecords escapes formulas too, unless it is told not to', async () => {
-  const root = temporaryFolder()
-  const [dir, output] = [join(root, 't-0'), join(root, 'out.csv')]
+  const logDir = temporaryDir()
+  const [dir, output] = [join(logDir, 't-0'), join(logDir, 'out.csv')]
   await runCommand(Append, [dir, '--value', '=1+1'])
   await exportRecords(dir, { output })
   expect(readFileSync(output, 'utf8')).toContain(",'=1+1,")
@@ -190,15 +190,15 @@ test('exportRecords escapes formulas too, unless it is told not to', async () =>
 test('an escaped cell loses its apostrophe also if a flag names its column', async () => {
   const line = { timestamp: Date.UTC(2026, 0), key: 'ff', value: hex('=1+1'), headers: [] }
   const { file } = await exported([line], 'out.csv', [])
-  const dir = join(temporaryFolder(), 'to-0')
+  const dir = join(temporaryDir(), 'to-0')
   await runCommand(Import, [dir, file, '--key-column=value', '--value-column=key'])
   const { stdout } = await runCommand(Read, [dir, '--format=ndjson', '--encoding=hex'])
   expect(JSON.parse(stdout)).toMatchObject({ key: line.value, value: line.key })
 })
 
 test('a topic that begins with a minus comes back, as does base64 with an apostrophe', async () => {
-  const root = temporaryFolder()
-  const [from, to, file] = [join(root, 'from'), join(root, 'to'), join(root, 'out.csv')]
+  const logDir = temporaryDir()
+  const [from, to, file] = [join(logDir, 'from'), join(logDir, 'to'), join(logDir, 'out.csv')]
   for (const topic of ['-a', 'b'])
     await runCommand(Append, [
       from,

@@ -9,7 +9,7 @@ import Truncate from '../../src/commands/truncate.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { part } from '../support/part.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** The schemas of `schemas/` against what commands print. If a result has changed, `npm run generate` writes them again. */
 
@@ -20,9 +20,9 @@ const ORDERS = join(ROOT, 'orders-lz4-0')
 const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 const SEGMENT = '00000000000000000000.log'
 
-const lines = join(temporaryFolder(), 'lines')
+const lines = join(temporaryDir(), 'lines')
 writeFileSync(lines, 'a\nb\n')
-const fresh = (name: string): string => join(temporaryFolder(), name)
+const fresh = (name: string): string => join(temporaryDir(), name)
 const bench = ['--size', '64KiB', '--rounds', '1']
 
 /** Takes what `stream` sends. */
@@ -130,12 +130,12 @@ describe.each(part(COMMANDS, 3))('%s --json', (id) => {
   const needsPath = argv('x').includes('x') && id !== 'partition-of'
 
   it('is as its schema says for a log directory, a partition and a file', async () => {
-    const root = fresh('root')
-    cpSync(ROOT, root, { recursive: true, filter: (path) => !/orders|trimmed/.test(path) })
+    const logDir = fresh('root')
+    cpSync(ROOT, logDir, { recursive: true, filter: (path) => !/orders|trimmed/.test(path) })
     const partition = fresh('ledger-0')
     cpSync(LEDGER, partition, { recursive: true })
-    const file = join(root, 'payments-0', SEGMENT)
-    const paths = [root, partition, file]
+    const file = join(logDir, 'payments-0', SEGMENT)
+    const paths = [logDir, partition, file]
     if (id === 'bench') {
       paths.push(fresh('result.json'))
       writeFileSync(paths[3] ?? '', (await run('bench-write', bench)).stdout)
@@ -146,14 +146,14 @@ describe.each(part(COMMANDS, 3))('%s --json', (id) => {
       paths.push(join(partition, backup ?? ''))
     }
     const found = []
-    for (const path of needsPath ? paths : [root]) found.push(await isResult(id, argv(path)))
+    for (const path of needsPath ? paths : [logDir]) found.push(await isResult(id, argv(path)))
     // A cluster is in the tests of the mirror.
     expect(found.includes(true)).toBe(id !== 'mirror')
     for (const line of MORE[id] ?? []) expect(await isResult(id, line)).toBe(true)
   })
 
   it('is an error for a path that does not exist', async () => {
-    const path = join(temporaryFolder(), 'none/x')
+    const path = join(temporaryDir(), 'none/x')
     // These create a log of any name, unless a file is in the way.
     if (id === 'append' || id === 'import') writeFileSync(dirname(path), '')
     const line = needsPath ? argv(path) : ['--unknown']

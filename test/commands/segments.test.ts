@@ -23,9 +23,9 @@ interface Row {
 
 const rowsOf = (text: string): Row[] => parseJsonExact(text) as Row[]
 
-describe.each(PARTITIONS)('segments of $path', ({ path, folder }) => {
+describe.each(PARTITIONS)('segments of $path', ({ path, folder: dir }) => {
   it('are those that Kafka reads', async () => {
-    const { stdout, exitStatus } = await runCommand(Segments, [folder, '--json'])
+    const { stdout, exitStatus } = await runCommand(Segments, [dir, '--json'])
     expect(exitStatus).toBe(0)
     const expected = expectedBatches(path)
     const dump = expectedDump(path)
@@ -75,8 +75,8 @@ describe('segments', () => {
        1999       11            2026-01-01 00:08:19              time 10
       "
     `)
-    for (const { folder } of PARTITIONS) {
-      const text = (await runCommand(Segments, [folder], { columns: 80 })).stdout
+    for (const { folder: dir } of PARTITIONS) {
+      const text = (await runCommand(Segments, [dir], { columns: 80 })).stdout
       expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
     }
   })

@@ -6,12 +6,12 @@ import Diff from '../../src/commands/diff.ts'
 import Serve from '../../src/commands/serve.ts'
 import { ControlEndpoint } from '../../src/server/test-cluster/control-endpoint.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { clusterOf, kafkaOf, senderOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
 
 test('a command gets a cluster that it can control, and the log shows the failover', async () => {
-  const [dir, seen] = [temporaryFolder(), join(temporaryFolder(), 'seen')]
+  const [dir, seen] = [temporaryDir(), join(temporaryDir(), 'seen')]
   const script = `fetch(process.env.KAFKATS_CONTROL_URL + '/brokers/1/kill', { method: 'POST' })
     .then(() => { fs.writeFileSync(process.argv[1], process.env.KAFKA_BOOTSTRAP_SERVERS); process.exit(7) })`
   const flags = [
@@ -42,7 +42,7 @@ test('a command gets a cluster that it can control, and the log shows the failov
 })
 
 test('a single broker has a control endpoint too, whose URL is in a file', async () => {
-  const [dir, files] = [temporaryFolder(), temporaryFolder()]
+  const [dir, files] = [temporaryDir(), temporaryDir()]
   const script = `process.chdir(process.argv[1])
     const url = fs.readFileSync('url', 'utf8').trim()
     const call = (method, path) => fetch(url + path, { method }).then((each) => each.json())
@@ -72,7 +72,7 @@ test.each([
   [['--control-file', 'url'], '--control'],
   [['--control=127.0.0.1:0', '--control-file=url', '--ready-file=./url'], 'the same file'],
 ])('%j is refused', async (flags, message) => {
-  const { stderr, exitStatus } = await runCommand(Serve, [temporaryFolder(), ...flags])
+  const { stderr, exitStatus } = await runCommand(Serve, [temporaryDir(), ...flags])
   expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(message)])
 })
 
@@ -141,6 +141,6 @@ test('the control endpoint has the operations of the handle, and refuses web pag
 test('the command gets the advertised addresses of a cluster', async () => {
   const flags = ['--brokers=2', '--advertise=kafka.invalid:19092']
   const script = `assert.equal(process.env.KAFKA_BROKERS, 'kafka.invalid:19092,kafka.invalid:19093')`
-  const args = [temporaryFolder(), ...flags, '--', process.execPath, '-e', script]
+  const args = [temporaryDir(), ...flags, '--', process.execPath, '-e', script]
   expect(await runCommand(Serve, args)).toMatchObject({ exitStatus: 0 })
 })

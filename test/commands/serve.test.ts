@@ -14,7 +14,7 @@ import { Log } from '../../src/storage/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
@@ -24,7 +24,7 @@ async function served(
   argv: readonly string[],
   work: (port: number) => Promise<void> | void = () => undefined,
 ): Promise<CommandRun> {
-  const ready = join(temporaryFolder(), 'ready')
+  const ready = join(temporaryDir(), 'ready')
   const running = runCommand(Serve, [...argv, '--listen', '127.0.0.1:0', '--ready-file', ready])
   try {
     const ended = running.then(({ stderr }) => Promise.reject(new Error(stderr)))
@@ -64,7 +64,7 @@ listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://:9093
 
 describe('kafkats serve', () => {
   it('prints its address, serves, and stops on request', async () => {
-    const dir = join(temporaryFolder(), 'new', 'root')
+    const dir = join(temporaryDir(), 'new', 'root')
     const run = await served(
       [dir, '--broker-config', 'num.partitions=3', '--config', 'segment.bytes=1048576'],
       async (port) => {
@@ -91,11 +91,11 @@ describe('kafkats serve', () => {
   })
 
   it("takes SIGUSR1, which would open Node's debugger", async () => {
-    await served([temporaryFolder()], () => expect(process.listenerCount('SIGUSR1')).toBe(1))
+    await served([temporaryDir()], () => expect(process.listenerCount('SIGUSR1')).toBe(1))
   })
 
   it('shows what clients did wrong, one line each', async () => {
-    const run = await served([temporaryFolder()], async (port) => {
+    const run = await served([temporaryDir()], async (port) => {
       const client = await RawClient.connect(port)
       client.socket.write(Buffer.from('0000000a03e70000000000010000', 'hex'))
       expect(await client.receive()).toBeUndefined()
@@ -104,7 +104,7 @@ describe('kafkats serve', () => {
   })
 
   it('reports which logs are offline, and serves the others', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await startBroker({ dir, topics: { sound: {}, harmed: {} } })
     await broker.close()
     writeFileSync(join(dir, 'harmed-0', 'partition.metadata'), 'nonsense')
@@ -117,7 +117,7 @@ describe('kafkats serve', () => {
   })
 
   it('reports a recovery', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await startBroker({ dir, topics: { orders: {} } })
     await broker.close()
     unlinkSync(join(dir, '.kafka_cleanshutdown'))
@@ -127,7 +127,7 @@ describe('kafkats serve', () => {
   })
 
   it('serves a log up to its high watermark, unless it is known to be the only replica', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await startBroker({ dir, topics: { orders: {} } })
     await broker.close()
     writeFileSync(join(dir, 'replication-offset-checkpoint'), '0\n1\norders 0 1\n')
@@ -148,8 +148,8 @@ describe('kafkats serve', () => {
   })
 
   it('takes the settings of a server.properties, and those of the command line first', async () => {
-    const folder = temporaryFolder()
-    const [file, dir] = [join(folder, 'server.properties'), join(folder, 'data')]
+    const directory = temporaryDir()
+    const [file, dir] = [join(directory, 'server.properties'), join(directory, 'data')]
     const lines = [
       ...['process.roles=broker,controller', 'node.id=7', `log.dirs=${dir}`, 'num.io.threads=8'],
       ...['controller.quorum.bootstrap.servers=localhost:9093', 'num.partitions=3'],
@@ -189,20 +189,20 @@ describe('kafkats serve', () => {
     ['settings', '--config-file', 'num.partitions=3\n', false],
   ])('warns of a file of %s that others can read', async (_, flag, text, warns) => {
     needLinux()
-    const file = join(temporaryFolder(), 'file')
+    const file = join(temporaryDir(), 'file')
     writeFileSync(file, flag === '--config-file' ? `${SINGLE_NODE}${text}` : text)
     chmodSync(file, 0o644)
-    const { stderr } = await served([temporaryFolder(), flag, file])
+    const { stderr } = await served([temporaryDir(), flag, file])
     expect(stderr.includes(`can read ${file} (chmod 600)`)).toBe(warns)
   })
 })
 
 describe('kafkats serve DIR -- COMMAND', () => {
   const run = (argv: readonly string[], script: string): Promise<CommandRun> =>
-    runCommand(Serve, [temporaryFolder(), ...argv, '--', process.execPath, '-e', script])
+    runCommand(Serve, [temporaryDir(), ...argv, '--', process.execPath, '-e', script])
 
   it('gives the command the address and the topics, and returns its status', async () => {
-    const seen = join(temporaryFolder(), 'seen')
+    const seen = join(temporaryDir(), 'seen')
     const script = `const { KAFKA_BOOTSTRAP_SERVERS: a, KAFKA_BROKERS: b } = process.env
       const [host, port] = a.split(':')
       require('net').connect(port, host, () => {
@@ -219,7 +219,7 @@ describe('kafkats serve DIR -- COMMAND', () => {
   })
 
   it('passes signals on, and reports them as a shell does', async () => {
-    const ready = join(temporaryFolder(), 'ready')
+    const ready = join(temporaryDir(), 'ready')
     const script = `require('fs').writeFileSync(${JSON.stringify(ready)}, ''); setInterval(() => 0, 1000)`
     const running = run([], script)
     await vi.waitUntil(() => existsSync(ready), { timeout: 60_000, interval: 5 })
@@ -229,7 +229,7 @@ describe('kafkats serve DIR -- COMMAND', () => {
 
   it('reports a command that is not there', async () => {
     const { stderr, exitStatus } = await runCommand(Serve, [
-      ...[temporaryFolder(), '--log-format', 'json'],
+      ...[temporaryDir(), '--log-format', 'json'],
       ...['--', 'no-such-command'],
     ])
     expect(exitStatus).toBe(127)
@@ -244,17 +244,17 @@ describe('kafkats serve DIR -- COMMAND', () => {
 describe('kafkats serve refuses', () => {
   it('with the same status in the bundle, where the broker is loaded later than the command', async () => {
     const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'num.partitions=many']
-    const { stderr, exitStatus } = await runBin(['serve', temporaryFolder(), ...flags])
+    const { stderr, exitStatus } = await runBin(['serve', temporaryDir(), ...flags])
     expect(stderr).not.toContain('unexpected')
     expect(exitStatus).toBe(2)
   })
 
-  const root = temporaryFolder()
-  const users = join(root, 'users')
+  const logDir = temporaryDir()
+  const users = join(logDir, 'users')
   writeFileSync(users, 'alice\n')
-  const partition = join(root, 'orders-0')
+  const partition = join(logDir, 'orders-0')
   Log.open(partition).close()
-  const fresh = join(root, 'fresh')
+  const fresh = join(logDir, 'fresh')
   it.each([
     [
       'an address that others can reach, without users',
@@ -305,7 +305,7 @@ describe('kafkats serve refuses', () => {
 
   it('an address and a directory in use; a new directory is not even created', async () => {
     needLinux()
-    const held = temporaryFolder()
+    const held = temporaryDir()
     await using broker = await startBroker({ dir: held })
     const { host, port } = broker.address
     const locked = await runCommand(Serve, [held, '--listen', '127.0.0.1:0'])
@@ -325,7 +325,7 @@ it('ends with status 0 at a signal, and at once at the second one', async () => 
     readonly port: number
     readonly dir: string
   }> => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const child = spawn(process.execPath, [BIN, 'serve', dir, '--listen', '127.0.0.1:0'], {
       stdio: ['ignore', 'pipe', 'inherit'],
       env: { ...process.env, NODE_ENV: 'production' },

@@ -16,7 +16,7 @@ import { openSource } from '../../src/sources/mount/open-source.ts'
 import { walkToEnd } from '../../src/sources/operation.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { commandNamed } from '../support/readers.ts'
 import { zipOf } from '../support/remote/made-zip.ts'
 import { newTarget } from '../support/restore.ts'
@@ -55,8 +55,8 @@ function filesOf(partition: string, suffix = '.log'): Files {
     .map((name) => ({ name, bytes: readFileSync(join(BROKER, partition, name)) }))
 }
 
-function saved(files: Files, folder = 'ticket'): string[] {
-  const dir = join(temporaryFolder(), folder)
+function saved(files: Files, directory = 'ticket'): string[] {
+  const dir = join(temporaryDir(), directory)
   mkdirSync(dir, { recursive: true })
   for (const { name, bytes } of files) writeFileSync(join(dir, name), bytes)
   return files.map(({ name }) => join(dir, name))
@@ -101,7 +101,7 @@ describe.each([
   const files = filesOf(partition).slice(0, process.env['EXHAUSTIVE'] === '1' ? undefined : 12)
   const template = '--template=%o,%k,%s\\n'
   async function outcomeOf(paths: readonly string[]): Promise<unknown> {
-    const copy = join(temporaryFolder(), partition)
+    const copy = join(temporaryDir(), partition)
     // One segment spares the copy most of its syncs.
     await printed('copy --config=segment.ms=9000000000000', [...paths, copy])
     const transactions = [JSON.parse(await printed('transactions --json', paths)) as object].flat()
@@ -138,7 +138,7 @@ describe.each(Object.entries(FORMS).filter((_, at) => isTaken(at, 2)))(
       const { stdout, stderr, exitStatus } = await run(COMMITTED, paths)
       expect([stdout.split('\n'), exitStatus]).toEqual([decided, 0])
       expect(stderr).toContain('offsets 154 to 171 are in doubt')
-      const copy = join(temporaryFolder(), 'payments-0')
+      const copy = join(temporaryDir(), 'payments-0')
       const refused = await run('copy', [...paths, copy])
       expect([refused.exitStatus, existsSync(copy)]).toEqual([2, false])
       expect(refused.stderr).toMatch(/offset 154 .* is undecided.* --skip-damaged/)
@@ -194,7 +194,7 @@ describe('a directory of copied segments with a gap', () => {
     expect(stdout.replaceAll('\n', ' ')).toBe(expected)
     expect(stderr).toMatch(/offset 1 is in doubt.* counts as aborted/)
     expect((await run('transactions', paths)).stderr).toContain('counts as aborted')
-    const copy = join(temporaryFolder(), 'payments-0')
+    const copy = join(temporaryDir(), 'payments-0')
     const refused = await run('copy', [...paths, copy])
     expect([refused.exitStatus, existsSync(copy)]).toEqual([2, false])
     expect(refused.stderr).toMatch(/offset 1 .* is undecided.* --skip-damaged/)
@@ -214,14 +214,14 @@ describe('a directory of copied segments with a gap', () => {
   it('commits a transaction if the epoch of a marker proves that it is its own', async () => {
     const paths = copied(withGap(record(10n, true), commitAt(11n, 1)))
     expect(await printed(COMMITTED, paths)).toBe('0\n1\n10\n')
-    await printed('copy', [...paths, temporaryFolder()])
+    await printed('copy', [...paths, temporaryDir()])
   })
 
   it('lets a transaction continue if the files of a writer show that the log is whole', async () => {
     const epochs = { name: 'leader-epoch-checkpoint', bytes: Buffer.from('0\n1\n0 0\n') }
     const paths = copied([...withGap(record(10n, true), commitAt(11n)), epochs])
     expect(await printed(COMMITTED, paths)).toBe('0\n1\n10\n')
-    await printed('copy', [...paths, temporaryFolder()])
+    await printed('copy', [...paths, temporaryDir()])
   })
 })
 
@@ -237,7 +237,7 @@ describe.each(['named', 'gzipped', 'renamed in a directory', 'copied'])(
         { name: logFileName(3n), bytes: Buffer.concat([record(3n), record(offset, true)]) },
         { name: logFileName(10n), bytes: Buffer.concat([record(10n, true), commitAt(11n)]) },
       ])
-      const copy = join(temporaryFolder(), 'payments-0')
+      const copy = join(temporaryDir(), 'payments-0')
       expect((await run('copy', [...paths, copy])).exitStatus).toBe(status)
       if (status !== 0) await printed('copy --skip-damaged', [...paths, copy])
       for (const input of [paths, [copy]])
@@ -282,7 +282,7 @@ describe('named segments', () => {
       'gap at offsets 172 to 173',
     )
     expect((await run(COMMITTED, paths)).stderr).toBe('')
-    await printed('copy', [...paths, temporaryFolder()])
+    await printed('copy', [...paths, temporaryDir()])
   })
 
   it('stay apart if they overlap', async () => {
@@ -298,7 +298,7 @@ describe('named segments', () => {
     const dir = copyFixture('broker-4.1.0/payments-0')
     for (const { name } of FIVE) renameSync(join(dir, name), join(dir, `${name}.deleted`))
     const paths = FIVE.map(({ name }) => join(dir, `${name}.deleted`))
-    const copy = join(temporaryFolder(), 'payments-0')
+    const copy = join(temporaryDir(), 'payments-0')
     await printed('copy', [...paths, copy])
     const line = `${COMMITTED} --latest-per-key --until-offset=300`
     const expected = await printed(line, dirOf(saved(FIVE)))
@@ -307,10 +307,10 @@ describe('named segments', () => {
 
   it('are produced to a topic, streamed and summed up as one log', async () => {
     const paths = saved(gzipped(FIVE))
-    const [dir, root] = [dirOf(paths), temporaryFolder()]
-    expect((await run('copy --topic=new --partitions=1', [...paths, root])).exitStatus).toBe(2)
-    await printed('copy --topic=new --partitions=1', [...saved(gzipped(PAYMENTS)), root])
-    expect(await printed('read --count', [root])).toBe('1711\n')
+    const [dir, logDir] = [dirOf(paths), temporaryDir()]
+    expect((await run('copy --topic=new --partitions=1', [...paths, logDir])).exitStatus).toBe(2)
+    await printed('copy --topic=new --partitions=1', [...saved(gzipped(PAYMENTS)), logDir])
+    expect(await printed('read --count', [logDir])).toBe('1711\n')
     expect(await printed('stream --to=-', paths)).toBe(await printed('stream --to=-', dir))
     expect(JSON.parse(await printed('offsets --json', paths))).toMatchObject(
       [20, 172, 174, 307, 326].map((lastStableOffset) => ({ lastStableOffset })),
@@ -318,7 +318,7 @@ describe('named segments', () => {
   })
 
   it('give a resumed export each record once', async () => {
-    const [paths, file] = [saved(FIVE, 'payments-0'), join(temporaryFolder(), 'out.ndjson')]
+    const [paths, file] = [saved(FIVE, 'payments-0'), join(temporaryDir(), 'out.ndjson')]
     await printed(`export --until-offset=200 ${ALL}`, [...paths, '-o', file])
     await printed(`export --resume ${ALL}`, [...paths, '-o', file])
     expect(readFileSync(file, 'utf8')).toBe(await printed(`export ${ALL}`, paths))
@@ -405,7 +405,7 @@ describe('a note names', () => {
 
   it('--input batches for a segment that is appended as lines', async () => {
     for (const file of [path, ...saved(gzipped(filesOf('keyed-0')))]) {
-      const { stderr } = await run('append', [join(temporaryFolder(), 'orders-0'), file])
+      const { stderr } = await run('append', [join(temporaryDir(), 'orders-0'), file])
       expect(stderr).toContain('--input batches')
     }
   })
@@ -443,7 +443,7 @@ test('metadata reads the segments from offset 0 on, and no others', async () => 
 
 test('copy does not keep the files of all its segments open', () => {
   needLinux()
-  const paths = [...saved(gzipped(PAYMENTS)), temporaryFolder()]
+  const paths = [...saved(gzipped(PAYMENTS)), temporaryDir()]
   const script = 'ulimit -n 100 && exec "$@"'
   const args = ['-c', script, 'sh', process.execPath, BIN, 'copy', ...paths]
   expect(spawnSync('sh', args, { encoding: 'utf8' })).toMatchObject({ status: 0 })

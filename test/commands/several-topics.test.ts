@@ -18,7 +18,7 @@ import Topics from '../../src/commands/topics.ts'
 import { exportRecords, readRecords, topics as topicsOf } from '../../src/operations/index.ts'
 import { type Broker, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { adminOf } from '../support/follower.ts'
@@ -62,7 +62,7 @@ async function put(broker: Broker, topic: string, value: string): Promise<void> 
   await broker.seed(topic, [{ value }])
 }
 
-const top = temporaryFolder()
+const top = temporaryDir()
 /** A log directory may be named like a partition. */
 const data = join(top, 'broker-1')
 let served: Broker
@@ -136,7 +136,7 @@ describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
   })
 
   it('gives what a directory with only those topics gives', async () => {
-    const only = temporaryFolder()
+    const only = temporaryDir()
     for (const each of readdirSync(data).filter((it) => /^(shard|solo-0)/.test(it)))
       cpSync(join(data, each), join(only, each), { recursive: true })
     const chosen = [...source(), ...flagsOf(['solo', 'shard.*'])]
@@ -149,7 +149,7 @@ describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
       expect(await printed(...chosen, ...follow)).toBe(await printed(only, ...follow))
     for (const flags of ['--format csv', '--format json', '--format parquet --value-as decoded']) {
       const exported = async (...argv: string[]): Promise<Buffer> => {
-        const file = join(temporaryFolder(), 'out')
+        const file = join(temporaryDir(), 'out')
         await runCommand(Export, [...argv, ...shellWords(flags), '-o', file])
         return readFileSync(file)
       }
@@ -252,7 +252,7 @@ describe('the other users of an expression', () => {
   })
 
   it.each(['solo*', '^solo'])('mirror refuses %s before it copies', async (value) => {
-    const dir = join(temporaryFolder(), 'backup')
+    const dir = join(temporaryDir(), 'backup')
     const run = await runCommand(Mirror, [
       dir,
       ...clusterOf(served),
@@ -280,14 +280,14 @@ describe('the other users of an expression', () => {
 })
 
 describe('without --topic', () => {
-  const root = join(FIXTURES, 'broker-4.1.0')
+  const logDir = join(FIXTURES, 'broker-4.1.0')
   const metadata = join(data, '__cluster_metadata-0')
 
   it('a log directory stands for the topics of its users', async () => {
-    const expected = await printed(root, '-t', '.*', '--json', '-n', '1')
-    expect(await printed(root, '--json', '-n', '1')).toBe(expected)
-    expect((await runCommand(Export, [root, '-n', '1'])).stdout).not.toContain('"topic":"__')
-    const output = join(temporaryFolder(), 'all.csv')
+    const expected = await printed(logDir, '-t', '.*', '--json', '-n', '1')
+    expect(await printed(logDir, '--json', '-n', '1')).toBe(expected)
+    expect((await runCommand(Export, [logDir, '-n', '1'])).stdout).not.toContain('"topic":"__')
+    const output = join(temporaryDir(), 'all.csv')
     expect(await exportRecords(data, { output })).toMatchObject({ records: 72 })
     let count = 0
     for await (const { topic } of readRecords(data)) count += Number(topic !== undefined)
@@ -295,7 +295,7 @@ describe('without --topic', () => {
   })
 
   it('a named internal partition is read, but the metadata log not among others', async () => {
-    const [solo, offsets] = [join(data, 'solo-0'), join(root, '__consumer_offsets-0')]
+    const [solo, offsets] = [join(data, 'solo-0'), join(logDir, '__consumer_offsets-0')]
     expect(await printed(metadata)).toContain('TopicRecord')
     const run = await read(metadata, solo, offsets, '-n', '1', '-f', '%t ')
     expect(run).toMatchObject({ exitStatus: 0, stdout: 'solo __consumer_offsets ' })
@@ -304,7 +304,7 @@ describe('without --topic', () => {
   })
 
   it('a log directory with only internal topics is refused', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await (await startBroker({ dir })).close()
     const { exitStatus, stdout, stderr } = await runCommand(Export, [dir])
     expect([exitStatus, stdout]).toEqual([2, ''])
@@ -313,10 +313,10 @@ describe('without --topic', () => {
 })
 
 it('an internal topic is read only by its name, and last', async () => {
-  const root = join(FIXTURES, 'broker-4.1.0')
-  const broker = await started({ dir: root, port: 0, readOnly: true })
+  const logDir = join(FIXTURES, 'broker-4.1.0')
+  const broker = await started({ dir: logDir, port: 0, readOnly: true })
   const first = ['-n', '1', '-f', '%t ']
-  for (const source of [[root], clusterOf(broker)]) {
+  for (const source of [[logDir], clusterOf(broker)]) {
     expect(await printed(...source, '-t', '.*ts', ...first)).toBe('payments ')
     expect(await printed(...source, '-t', '__consumer_offsets', '-t', '.*ts', ...first)).toBe(
       'payments __consumer_offsets ',
@@ -341,10 +341,10 @@ describe('the command line', () => {
   })
 
   it.each(['a+b', 'copy (1', 'aab,x'])('takes %s for the directory of that name', async (topic) => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of [topic, 'aab'])
-      cpSync(join(data, 'solo-0'), join(root, `${name}-0`), { recursive: true })
-    expect(await printed(root, '-t', topic)).toBe(await printed(data, '-t', 'solo'))
+      cpSync(join(data, 'solo-0'), join(logDir, `${name}-0`), { recursive: true })
+    expect(await printed(logDir, '-t', topic)).toBe(await printed(data, '-t', 'solo'))
   })
 })
 
@@ -390,7 +390,7 @@ describe('other places', () => {
       ['x', 'int', '1'],
       ['y', 'string', '"s"'],
     ] as const) {
-      const file = join(temporaryFolder(), 'value.avsc')
+      const file = join(temporaryDir(), 'value.avsc')
       writeFileSync(file, JSON.stringify(avroRecord({ [topic]: type })))
       const flags = [
         '-t',
@@ -423,32 +423,32 @@ describe('a loss', () => {
       ['solo-0', 'shard-2-1'].map((name) => [what, name, harm] as const),
     ),
   )('of %s, %s, counts exactly if its topic is chosen', async (_, name, harm) => {
-    const root = join(temporaryFolder(), 'data')
-    cpSync(data, root, { recursive: true })
-    harm(join(root, name))
+    const logDir = join(temporaryDir(), 'data')
+    cpSync(data, logDir, { recursive: true })
+    harm(join(logDir, name))
     const topic = name.slice(0, -2)
-    const alone = await read(root, '-t', topic, '--json')
+    const alone = await read(logDir, '-t', topic, '--json')
     expect(alone.exitStatus).toBe(3)
-    const other = await printed(root, '-t', 'axb', '--json')
+    const other = await printed(logDir, '-t', 'axb', '--json')
     for (const [values, before] of [
       [[`${topic}+`], ''],
       [[topic, 'axb'], other],
       [[`${topic}+`, 'axb'], other],
     ] as const) {
-      const { exitStatus, stdout, stderr } = await read(root, ...flagsOf(values), '--json')
+      const { exitStatus, stdout, stderr } = await read(logDir, ...flagsOf(values), '--json')
       expect([exitStatus, stdout]).toEqual([3, before + alone.stdout])
       expect(stderr.match(/^Error.*/gm)).toEqual(alone.stderr.match(/^Error.*/gm))
     }
     for (const values of [['a.+'], ['axb', 'shard-10']])
-      expect(await read(root, ...flagsOf(values))).toMatchObject({ exitStatus: 0, stderr: '' })
+      expect(await read(logDir, ...flagsOf(values))).toMatchObject({ exitStatus: 0, stderr: '' })
   })
 
   it('that nothing proves is noted, and its topic still counts as a match', async () => {
-    const root = join(temporaryFolder(), 'data')
-    cpSync(data, root, { recursive: true, filter: (path) => !/axb-0|-checkpoint$/.test(path) })
-    const { exitStatus, stderr } = await read(root, '-t', 'solo', '-t', 'ax.+', '--count')
+    const logDir = join(temporaryDir(), 'data')
+    cpSync(data, logDir, { recursive: true, filter: (path) => !/axb-0|-checkpoint$/.test(path) })
+    const { exitStatus, stderr } = await read(logDir, '-t', 'solo', '-t', 'ax.+', '--count')
     expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('axb-0 is missing here')])
-    expect(await read(root, '-t', 'ax.+')).toEqual(await read(root, '-t', 'axb'))
+    expect(await read(logDir, '-t', 'ax.+')).toEqual(await read(logDir, '-t', 'axb'))
   })
 })
 
@@ -458,10 +458,10 @@ describe('a running broker', () => {
     ['cluster', []],
     ['disk', []],
   ])('has a new topic followed on its %s %j', async (place, flags) => {
-    const dir = join(temporaryFolder(), 'data')
+    const dir = join(temporaryDir(), 'data')
     const broker = await started({ dir })
     await put(broker, 't1', 'first')
-    const config = join(temporaryFolder(), 'client.properties')
+    const config = join(temporaryDir(), 'client.properties')
     writeFileSync(config, 'metadata.max.age.ms=0')
     const source = place === 'disk' ? [dir] : [...clusterOf(broker), '--command-config', config]
     let seeded: Promise<void> | undefined
@@ -481,7 +481,7 @@ describe('a running broker', () => {
     const names = Array.from({ length: 40 }, (_, n) => `t${n}`)
     const broker = await started({ topics: Object.fromEntries(names.map((name) => [name, {}])) })
     for (const name of names) await broker.seed(name, [{ value: name }])
-    const config = join(temporaryFolder(), 'client.properties')
+    const config = join(temporaryDir(), 'client.properties')
     writeFileSync(config, 'metadata.max.age.ms=3600000')
     const costOf = async (values: string[]) => {
       const connections = new Set<number>()
@@ -513,7 +513,7 @@ describe('a running broker', () => {
 
   it('has an export resumed with the new records and the new topics', async () => {
     const broker = await started({})
-    const file = join(temporaryFolder(), 'out.ndjson')
+    const file = join(temporaryDir(), 'out.ndjson')
     for (const topics of [['t2'], ['t1', 't2', 'other']]) {
       for (const topic of topics) await put(broker, topic, 'v')
       await runCommand(Export, [
@@ -542,7 +542,7 @@ describe('the library', () => {
     const found = new Set<string | undefined>()
     for await (const record of readRecords(data, { topic })) found.add(record.topic)
     expect([...found]).toEqual(topics)
-    const output = join(temporaryFolder(), 'out.ndjson')
+    const output = join(temporaryDir(), 'out.ndjson')
     await exportRecords(data, { topic, output })
     expect(readFileSync(output, 'utf8')).toBe(await oneByOne(topics, data, '--json'))
   })

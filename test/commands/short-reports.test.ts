@@ -17,8 +17,8 @@ function removeFrom(dir: string, pattern: RegExp): void {
 
 describe('verify', () => {
   it('folds the warnings of one code in each partition, and keeps them for --verbose and JSON', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dirs = ['payments-0', 'orders-none-0'].map((name) => join(root, name))
+    const logDir = copyFixture('broker-4.1.0')
+    const dirs = ['payments-0', 'orders-none-0'].map((name) => join(logDir, name))
     for (const dir of dirs) removeFrom(dir, /\.(time)?index$/)
     const printed = async (...flags: string[]) =>
       (await runCommand(Verify, [...dirs, ...flags], WIDE)).stdout
@@ -42,23 +42,23 @@ describe('verify', () => {
 
 describe('recover of a log directory', () => {
   it('counts the healthy partitions, and says once what it has not checked', async () => {
-    const root = copyFixture('broker-4.1.0')
-    removeFrom(join(root, 'keyed-0'), /\.index$/)
-    const { stdout, exitStatus } = await runCommand(Recover, [root, '--dry-run'], WIDE)
+    const logDir = copyFixture('broker-4.1.0')
+    removeFrom(join(logDir, 'keyed-0'), /\.index$/)
+    const { stdout, exitStatus } = await runCommand(Recover, [logDir, '--dry-run'], WIDE)
     expect(exitStatus).toBe(3)
     expect(stdout.match(/[\w-]+(?=: offsets)/g)).toEqual(['keyed-0'])
     expect(stdout).toContain(
       '\n17 partitions: 1 with files to truncate or rebuild, 10 recoverable, 6 healthy\n',
     )
     expect(stdout.match(/--recovery-point 0/g)).toHaveLength(1)
-    const verbose = await runCommand(Recover, [root, '--dry-run', '--verbose'], WIDE)
+    const verbose = await runCommand(Recover, [logDir, '--dry-run', '--verbose'], WIDE)
     expect(verbose.stdout.match(/: offsets/g)).toHaveLength(17)
   })
 
   it('does not count a partition with a lost segment as healthy', async () => {
-    const root = copyFixture('broker-4.1.0')
-    removeFrom(join(root, 'orders-none-0'), /0450\./)
-    const { stdout } = await runCommand(Recover, [root, '--dry-run', '--topic=orders-none'], WIDE)
+    const logDir = copyFixture('broker-4.1.0')
+    removeFrom(join(logDir, 'orders-none-0'), /0450\./)
+    const { stdout } = await runCommand(Recover, [logDir, '--dry-run', '--topic=orders-none'], WIDE)
     expect(stdout).toContain('offsets 450 to 899 are lost')
     expect(stdout).not.toMatch(/\d healthy/)
   })

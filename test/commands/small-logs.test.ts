@@ -4,10 +4,10 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, statSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { Selection } from '../../src/sources/read/record-pass.ts'
-import { RecordReader } from '../../src/sources/read/record-reader.ts'
-import { diskFileSystem as fs, readRootState, snapshotFileName } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import type { PassSelection } from '../../src/sources/read/record-pass.ts'
+import { ListingReader } from '../../src/sources/read/record-reader.ts'
+import { diskFileSystem as fs, readLogDirState, snapshotFileName } from '../../src/storage/index.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE, partOfRow } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
 import {
@@ -25,7 +25,7 @@ import { logPlace } from '../../src/sources/locate/log-place.ts'
 const MAX_STEPS = EXHAUSTIVE ? 4 : 2
 
 /** The read-only commands that look at a partition, and a truncation that must change nothing either. @param out a directory for what they write */
-function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
+function commandLines({ dir, root: logDir, now }: SmallLog, out: string): string[][] {
   return [
     ['adopt', dir, '--into', join(out, 'adopted')],
     ['copy', dir, join(out, 'copy')],
@@ -34,7 +34,7 @@ function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
     ['dump-index', dir],
     ['epochs', dir],
     ['export', dir, '--last=1', '--skip-damaged', '--isolation=read_uncommitted'],
-    ['groups', root],
+    ['groups', logDir],
     ['info', dir],
     ['offsets', dir],
     ['producers', dir],
@@ -45,10 +45,10 @@ function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
     ['segments', dir],
     ['stats', dir],
     ['stream', dir, '--to=-'],
-    ['topics', root],
+    ['topics', logDir],
     ['transactions', dir],
     ['truncate', dir, '--to-offset=99', `--now=${now}`],
-    ['verify', root, '--deep', '--fail-on=warning'],
+    ['verify', logDir, '--deep', '--fail-on=warning'],
   ]
 }
 
@@ -56,9 +56,9 @@ function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
 function read(
   { dir }: SmallLog,
   { offset, timestamp, last }: Start,
-  isolation: Selection['isolation'],
+  isolation: PassSelection['isolation'],
 ) {
-  const pass = new RecordReader(logPlace({ fs, dir }), readRootState(fs, dir)).read({
+  const pass = new ListingReader(logPlace({ fs, dir }), readLogDirState(fs, dir)).read({
     startOffset: offset === undefined ? undefined : BigInt(offset),
     startTimestamp: timestamp === undefined ? undefined : BigInt(timestamp),
     last,
@@ -119,10 +119,10 @@ async function check(log: SmallLog, what: string, row: number): Promise<void> {
   rmSync(out, { recursive: true })
 }
 
-function digestOf({ root, model }: SmallLog): string {
+function digestOf({ root: logDir, model }: SmallLog): string {
   const hash = createHash('sha256').update(JSON.stringify(model))
-  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' }).sort()) {
-    const path = join(root, name)
+  for (const name of readdirSync(logDir, { recursive: true, encoding: 'utf8' }).sort()) {
+    const path = join(logDir, name)
     if (statSync(path).isFile()) hash.update(name).update(readFileSync(path))
   }
   return hash.digest('hex')
@@ -153,7 +153,7 @@ describe.each([
   it.each(Object.keys(STEPS))(
     'is healthy after all sequences that begin with: %s',
     async (step) => {
-      await visit(SmallLog.empty(join(temporaryFolder(), 'data'), isLogDirectory), [step])
+      await visit(SmallLog.empty(join(temporaryDir(), 'data'), isLogDirectory), [step])
     },
   )
 })

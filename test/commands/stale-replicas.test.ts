@@ -9,10 +9,10 @@ import Export from '../../src/commands/export.ts'
 import Groups from '../../src/commands/groups.ts'
 import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import { Source } from '../../src/sources/locate/source.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { appended } from '../support/kafka/broker-states/metadata-log.ts'
 import { part } from '../support/part.ts'
@@ -90,7 +90,7 @@ async function expectLedger(...paths: string[]): Promise<void> {
 }
 
 const untouched = threeNodes()
-const newPath = (name = 'new'): string => join(temporaryFolder(), name)
+const newPath = (name = 'new'): string => join(temporaryDir(), name)
 
 test.each(['1 2 3', ...part(['1 2', '3 1', '2 3'], 3)])(
   'the nodes %s agree with the ledger',
@@ -143,7 +143,8 @@ function without(...paths: string[]): string {
   return disks
 }
 
-const metadataOf = (...ids: number[]): string[] => ids.map((id) => `node-${id}/${METADATA_FOLDER}`)
+const metadataOf = (...ids: number[]): string[] =>
+  ids.map((id) => `node-${id}/${METADATA_DIR_NAME}`)
 const segmentIn = (dir: string, at: number): string =>
   join(dir, logFileName(segmentBases(diskFileSystem, dir).at(at) ?? 0n))
 

@@ -7,7 +7,7 @@ import Topics from '../../src/commands/topics.ts'
 import type { TopicStats } from '../../src/operations/summary/topic-stats.ts'
 import { formatBytes } from '../../src/render/format.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -32,7 +32,7 @@ it('sums up the partitions of each topic, the largest first', async () => {
 })
 
 it('counts the bytes of headers, and has no shares for an empty log', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir], { stdin: '' })
   expect(await byTopic(dir)).toMatchObject([
     { ratio: null, meanBatchBytes: null, headerShare: null },
@@ -68,18 +68,18 @@ it('is named by a note when many partitions are printed', async () => {
 })
 
 it('names the stray, future and deleted partitions with their bytes', async () => {
-  const root = copyFixture('broker-4.1.0')
+  const logDir = copyFixture('broker-4.1.0')
   const id = '5c1d0e7a9b3f4c2e8d6a1b0f7e9c3d24'
   const suffixes = { none: 'stray', zstd: 'stray', gzip: 'future', lz4: 'delete' }
   const pathOf = (codec: keyof typeof suffixes) =>
-    join(root, `orders-${codec}-0.${id}-${suffixes[codec]}`)
+    join(logDir, `orders-${codec}-0.${id}-${suffixes[codec]}`)
   const sizes = new Map(
-    (await byTopic(root)).map(({ topic, bytes }) => [topic, formatBytes(bytes)]),
+    (await byTopic(logDir)).map(({ topic, bytes }) => [topic, formatBytes(bytes)]),
   )
   for (const codec of ['none', 'zstd', 'gzip', 'lz4'] as const)
-    renameSync(join(root, `orders-${codec}-0`), pathOf(codec))
+    renameSync(join(logDir, `orders-${codec}-0`), pathOf(codec))
   const notesOf = async (...argv: string[]) =>
-    (await runCommand(Stats, [root, '--by=topic', ...argv])).stderr.replace(/\s+/g, ' ')
+    (await runCommand(Stats, [logDir, '--by=topic', ...argv])).stderr.replace(/\s+/g, ' ')
   for (const notes of [await notesOf(), await notesOf('--json')]) {
     expect(notes).toContain(
       `418.9 KiB in stray partitions: ${pathOf('none')} (278.5 KiB) and ${pathOf('zstd')} (140.4 KiB)`,

@@ -36,10 +36,10 @@ async function statsOf(...argv: string[]): Promise<Result> {
   return parseJsonExact(stdout) as Result
 }
 
-describe.each(PARTITIONS)('stats of $path', ({ path, folder }) => {
+describe.each(PARTITIONS)('stats of $path', ({ path, folder: dir }) => {
   it('are those of what Kafka reads', async () => {
     const batches = expectedBatches(path)
-    const stats = await statsOf(folder)
+    const stats = await statsOf(dir)
     expect(stats.batches).toBe(batches.length)
     const recordsOf = (of: typeof batches): number =>
       of.reduce((sum, { records, v2 }) => sum + (v2?.isControl === true ? 0 : records.length), 0)
@@ -68,9 +68,9 @@ describe.each(PARTITIONS)('stats of $path', ({ path, folder }) => {
 })
 
 it('stats of every partition are the same with threads', async () => {
-  const folders = PARTITIONS.map(({ folder }) => folder)
-  const { stdout: one } = await runCommand(Stats, [...folders, '--json', '--threads', '1'])
-  const { stdout: three } = await runCommand(Stats, [...folders, '--json', '--threads', '3'])
+  const dirs = PARTITIONS.map(({ folder: dir }) => dir)
+  const { stdout: one } = await runCommand(Stats, [...dirs, '--json', '--threads', '1'])
+  const { stdout: three } = await runCommand(Stats, [...dirs, '--json', '--threads', '3'])
   expect(parseJsonExact(three)).toEqual(parseJsonExact(one))
 })
 

@@ -7,7 +7,7 @@ import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { logFileName } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -19,14 +19,14 @@ const ONE_DAY = { 'retention.ms': String(DAY_MS) }
 type Row = `${'a' | 'd'} ${number}`
 
 async function stoppedBroker(config: Record<string, string>): Promise<string> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await (await served({ dir, topics: { orders: { partitions: 2, config } } })).close()
   return dir
 }
 
 /** Each row is a key and an age in days. */
 function fileOf(rows: readonly Row[]): string {
-  const file = join(temporaryFolder(), 'rows.ndjson')
+  const file = join(temporaryDir(), 'rows.ndjson')
   const lines = rows.map((row) => {
     const [key, age] = row.split(' ')
     return `${JSON.stringify({ key, value: row, timestamp: NOW - Number(age) * DAY_MS })}\n`
@@ -36,40 +36,44 @@ function fileOf(rows: readonly Row[]): string {
 }
 
 async function logOf(rows: readonly Row[]): Promise<string> {
-  const dir = join(temporaryFolder(), 'dlq-0')
+  const dir = join(temporaryDir(), 'dlq-0')
   await runCommand(Append, [dir, fileOf(rows), '--input=ndjson'])
   return dir
 }
 
-const countIn = async (root: string): Promise<number> =>
-  Number((await runCommand(Read, [root, '--topic=orders', '--count'])).stdout)
+const countIn = async (logDir: string): Promise<number> =>
+  Number((await runCommand(Read, [logDir, '--topic=orders', '--count'])).stdout)
 
 describe.each(['append', 'import', 'copy'])('%s', (command) => {
   beforeEach(() => skipUnlessTaken(3))
 
-  async function write(root: string, rows: readonly Row[], ...more: string[]): Promise<CommandRun> {
+  async function write(
+    logDir: string,
+    rows: readonly Row[],
+    ...more: string[]
+  ): Promise<CommandRun> {
     const flags = ['--topic=orders', `--now=${NOW}`, ...more]
-    if (command === 'copy') return runCommand(Copy, [await logOf(rows), root, ...flags])
-    if (command === 'import') return runCommand(Import, [root, fileOf(rows), ...flags])
-    return runCommand(Append, [root, fileOf(rows), '--input=ndjson', ...flags])
+    if (command === 'copy') return runCommand(Copy, [await logOf(rows), logDir, ...flags])
+    if (command === 'import') return runCommand(Import, [logDir, fileOf(rows), ...flags])
+    return runCommand(Append, [logDir, fileOf(rows), '--input=ndjson', ...flags])
   }
 
   test('takes recent records, and old ones behind them', async () => {
-    const root = await stoppedBroker(ONE_DAY)
-    expect(await write(root, ['a 0.5', 'a 30'])).toMatchObject({ exitStatus: 0, stderr: '' })
-    expect([(await write(root, ['a 30'])).exitStatus, await countIn(root)]).toEqual([0, 3])
+    const logDir = await stoppedBroker(ONE_DAY)
+    expect(await write(logDir, ['a 0.5', 'a 30'])).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect([(await write(logDir, ['a 30'])).exitStatus, await countIn(logDir)]).toEqual([0, 3])
   })
 
   test.each(['--accept-loss', '--new-timestamps'])(
     'leaves no record if one would be deleted, and takes them with %s',
     async (flag) => {
-      const root = await stoppedBroker(ONE_DAY)
-      const { exitStatus, stderr } = await write(root, ['a 0', 'd 30'])
-      expect([exitStatus, await countIn(root)]).toEqual([2, 0])
+      const logDir = await stoppedBroker(ONE_DAY)
+      const { exitStatus, stderr } = await write(logDir, ['a 0', 'd 30'])
+      expect([exitStatus, await countIn(logDir)]).toEqual([2, 0])
       expect(stderr.replace(/\s+/g, ' ')).toContain('no recent record before it in orders-1')
       expect(stderr).toContain(flag)
-      expect((await write(root, ['a 0', 'd 30'], flag)).exitStatus).toBe(0)
-      expect(await countIn(root)).toBe(2)
+      expect((await write(logDir, ['a 0', 'd 30'], flag)).exitStatus).toBe(0)
+      expect(await countIn(logDir)).toBe(2)
     },
   )
 
@@ -83,9 +87,9 @@ describe.each(['append', 'import', 'copy'])('%s', (command) => {
     [{ 'retention.bytes': '10' }, ['a 0', 'd 0'], [], 0],
     [{ 'retention.bytes': '10' }, ['a 0', 'a 0'], [], 2],
   ])('into a topic with %j of %j and %j has status %i', async (config, rows, flags, status) => {
-    const root = await stoppedBroker(config)
-    const { exitStatus } = await write(root, rows, ...flags)
-    expect([exitStatus, await countIn(root)]).toEqual([status, status === 0 ? rows.length : 0])
+    const logDir = await stoppedBroker(config)
+    const { exitStatus } = await write(logDir, rows, ...flags)
+    expect([exitStatus, await countIn(logDir)]).toEqual([status, status === 0 ? rows.length : 0])
   })
 })
 

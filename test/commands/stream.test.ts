@@ -20,7 +20,7 @@ import { canSendfile } from '../../src/storage/transfer/transfer.ts'
 import { copyFixture, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const { folder: ORDERS } = partitionFixture('broker-4.1.0/orders-none-0')
 const { folder: TRIMMED } = partitionFixture('broker-4.1.0/trimmed-0')
@@ -36,7 +36,7 @@ afterEach(() => {
 async function listen(
   onSocket?: (socket: Socket) => void,
 ): Promise<{ readonly to: string; readonly got: Promise<Buffer>; readonly server: Server }> {
-  const path = join(temporaryFolder(), 's')
+  const path = join(temporaryDir(), 's')
   const server = createServer().listen(path)
   toClose.push(() => server.close())
   await once(server, 'listening')
@@ -59,9 +59,9 @@ async function listen(
 }
 
 /** All bytes of a directory's logs, in order. */
-function logBytes(folder: string): Buffer {
-  const names = readdirSync(folder).filter((name) => name.endsWith('.log'))
-  return Buffer.concat(names.sort().map((name) => readFileSync(join(folder, name))))
+function logBytes(dir: string): Buffer {
+  const names = readdirSync(dir).filter((name) => name.endsWith('.log'))
+  return Buffer.concat(names.sort().map((name) => readFileSync(join(dir, name))))
 }
 
 const offsetsOf = (bytes: Buffer): bigint[] =>
@@ -69,7 +69,7 @@ const offsetsOf = (bytes: Buffer): bigint[] =>
 
 /** A partition of several segments with some MiB, a batch each 64 KiB. */
 function largePartition(mib: number): string {
-  const dir = join(temporaryFolder(), 'large-0')
+  const dir = join(temporaryDir(), 'large-0')
   const log = Log.open(dir, { config: { 'segment.bytes': '5000000' } })
   const builder = new BatchBuilder()
   for (let i = 0; i < 64; i++) builder.append(1000n, { key: null, value: Buffer.alloc(1000, i) })
@@ -132,7 +132,7 @@ describe('to a socket', () => {
   })
 
   test('without a listener: 1', async () => {
-    const to = `unix:${join(temporaryFolder(), 'nobody')}`
+    const to = `unix:${join(temporaryDir(), 'nobody')}`
     const run = await runCommand(Stream, [ORDERS, '--to', to])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toMatch(/^Error: cannot connect to .*nobody: no such file or directory/)
@@ -205,7 +205,7 @@ describe('what is sent', () => {
   })
 
   test('a directory without indexes, on which nothing is written', async () => {
-    const dir = join(temporaryFolder(), 'bare-0')
+    const dir = join(temporaryDir(), 'bare-0')
     mkdirSync(dir)
     for (const name of readdirSync(ORDERS).filter((each) => each.endsWith('.log'))) {
       writeFileSync(join(dir, name), readFileSync(join(ORDERS, name)))

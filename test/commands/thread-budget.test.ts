@@ -16,15 +16,15 @@ import { JobSize } from '../../src/sources/read/pieces/job-size.ts'
 import { PiecePool } from '../../src/sources/read/pieces/pool.ts'
 import { writeNumberedLog } from '../support/folders/numbered-log.ts'
 import { seededTopic } from '../support/folders/seeded-topic.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { useHost } from '../support/host.ts'
 import { runLine } from '../support/readers.ts'
 import { replaceProperty } from '../support/run-command.ts'
 import { useWorkerCode } from '../support/worker-code.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as typeof Threads
-const root = seededTopic(1, { valueAt: (n) => Buffer.from(`${n} `.repeat(400)) })
-const numbered = writeNumberedLog(join(temporaryFolder(), 't-0'), [[{ at: 0, times: [1, 2] }]])
+const logDir = seededTopic(1, { valueAt: (n) => Buffer.from(`${n} `.repeat(400)) })
+const numbered = writeNumberedLog(join(temporaryDir(), 't-0'), [[{ at: 0, times: [1, 2] }]])
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -39,16 +39,16 @@ function refuseWorkers(): ThreadJob[] {
   onTestFinished(replaceProperty(THREADS_FROM_BYTES, 'plain', 0))
   onTestFinished(replaceProperty(WORK_PER_WORKER, 'partitions', 1))
   onTestFinished(replaceProperty(pieceSize, 'bytes', 16_000))
-  vi.spyOn(JobSize.prototype, 'after').mockReturnValue(1e12)
+  vi.spyOn(JobSize.prototype, 'addFinished').mockReturnValue(1e12)
   return jobs
 }
 
 async function run(line: string) {
-  const out = temporaryFolder()
+  const out = temporaryDir()
   const words = line
-    .replace('ROOT', shellQuoted(root))
+    .replace('ROOT', shellQuoted(logDir))
     .replace('NUMBERED', shellQuoted(numbered))
-    .replace('ONE', shellQuoted(join(root, 't-0')))
+    .replace('ONE', shellQuoted(join(logDir, 't-0')))
   const { stdout, exitStatus } = await runLine(
     words.replace(/OUT(\S*)/, (_, end) => shellQuoted(join(out, `o${end}`))),
   )
@@ -98,7 +98,7 @@ test('the threads of the codecs make way for the workers of pieces', () => {
 
 /** Partitions with two segments, of which the first is damaged in every second one. */
 function manyPartitions(): string {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const batches = [0, 2].map((at) => [{ at, times: [1, 2] }])
   const first = writeNumberedLog(join(dir, 't-0'), batches)
   for (let n = 1; n < 60; n++) {

@@ -9,10 +9,10 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { randomNumbers } from '../../src/operations/bench/workload.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { CodecSlots, SLOT_BYTES } from '../../src/records/codec-slots.ts'
+import { CodecSlots, CODEC_SLOT_BYTES } from '../../src/records/codec-slots.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../src/records/layout.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { SEED } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -27,7 +27,7 @@ function textOf(random: () => number, words: number): string {
 /** Batches of several sizes and codecs. Late ones exceed a slot, or have a wrong checksum or a broken stream. */
 function writeSeededLog(): string {
   const random = randomNumbers(SEED)
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   mkdirSync(dir)
   for (let index = 0, offset = 0; index < 200; index++) {
     const compressionType = index % 50 === 7 ? 'none' : index % 50 === 9 ? 'gzip' : 'zstd'
@@ -39,7 +39,7 @@ function writeSeededLog(): string {
     const builder = new BatchBuilder(options)
     for (let left = 1 + random() ** 2 * 60; left >= 1; left--, offset++) {
       const isLarge = index === 120 && left < 2
-      const value = Buffer.from(isLarge ? 'x'.repeat(SLOT_BYTES + 1) : textOf(random, 40))
+      const value = Buffer.from(isLarge ? 'x'.repeat(CODEC_SLOT_BYTES + 1) : textOf(random, 40))
       builder.append(1000n, { key: Buffer.from(String(offset % 3000)), value })
     }
     const batch = builder.build() ?? Buffer.alloc(0)
@@ -60,14 +60,14 @@ async function sameWithThreads(
   args: string[],
   usesPool = true,
 ) {
-  const out = join(temporaryFolder(), 'out')
+  const out = join(temporaryDir(), 'out')
   const resultOf = vi.spyOn(CodecSlots.prototype, 'resultOf')
   const run = async (threads: string) => {
     rmSync(out, { recursive: true, force: true })
     mkdirSync(out)
     const words = [...args.map((word) => word.replace(/^OUT/, out)), '--threads', threads]
     const { stdout, stderr, exitStatus } = await runCommand(command, words)
-    return { stdout, stderr, exitStatus, files: folderBytes(out) }
+    return { stdout, stderr, exitStatus, files: dirBytes(out) }
   }
   const one = await run('1')
   expect(resultOf).not.toHaveBeenCalled()
@@ -104,7 +104,7 @@ test.each([
   ['zstd', 'OUT --topic t --partitions 3'],
 ])('an append with %s ends at the same oversized batch', async (codec, flags) => {
   const random = randomNumbers(SEED)
-  const file = join(temporaryFolder(), 'lines')
+  const file = join(temporaryDir(), 'lines')
   const lineOf = (index: number) => `${index}:${textOf(random, index === 2500 ? 9000 : 20)}\n`
   writeFileSync(file, Array.from({ length: 4000 }, (_, index) => lineOf(index)).join(''))
   const limit = ['--config', 'max.message.bytes=20000']

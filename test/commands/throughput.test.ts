@@ -8,7 +8,7 @@ import Import from '../../src/commands/import.ts'
 import Restore from '../../src/commands/restore.ts'
 import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
 import { useFakeTimers } from '../support/fake-timers.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -28,14 +28,14 @@ test.each([
   'restore of a backup',
 ])('the %s sends records one by one, when they are due', async (how) => {
   newStateDirectory()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const source = await newTarget({ dir, topics: { t: TOPIC } })
   await source.broker.seed('t', RECORDS)
   await source.broker.close()
   const { broker, flags } = await newTarget({ topics: { t: TOPIC, from: TOPIC } })
   await broker.seed('from', RECORDS)
   const { stdout: stdin } = await runCommand(Export, [dir, '--topic', 't'])
-  const file = join(temporaryFolder(), 't.ndjson')
+  const file = join(temporaryDir(), 't.ndjson')
   writeFileSync(file, stdin)
   const argv = [...flags, '--topic', 't', '--throughput', '2']
   const command = how.startsWith('copy') ? Copy : how.startsWith('restore') ? Restore : Import

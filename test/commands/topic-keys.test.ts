@@ -11,7 +11,7 @@ import {
   type HashName,
   partitionByHash,
 } from '../../src/operations/append/key-hashes.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { EXHAUSTIVE, skipUnlessTaken } from '../support/part.ts'
@@ -60,7 +60,7 @@ async function inCluster(partitions = 6) {
 }
 
 async function inDirectory(partitions = 6) {
-  const to = [temporaryFolder(), '--topic=users']
+  const to = [temporaryDir(), '--topic=users']
   await append([...to, `--partitions=${partitions}`], '')
   return { to }
 }
@@ -92,7 +92,7 @@ describe.each([
     })
 
     test('with copy', async () => {
-      const [to, from] = [await filledBy(hash), join(temporaryFolder(), 'users.dlq-0')]
+      const [to, from] = [await filledBy(hash), join(temporaryDir(), 'users.dlq-0')]
       await append([from], linesOf('new'))
       await succeeds(Copy, from, ...to)
       expect(await newPlacesIn(to)).toEqual(placesBy(hash))
@@ -189,7 +189,7 @@ describe.each([
 
   test('exported rows that return to their partitions get no note about a hash', async () => {
     skipUnlessTaken(2)
-    const [to, file] = [await filledBy('round-robin'), join(temporaryFolder(), 'rows.ndjson')]
+    const [to, file] = [await filledBy('round-robin'), join(temporaryDir(), 'rows.ndjson')]
     const rows = KEYS.map((key, n) => {
       const partition = (partitionByHash('murmur2', Buffer.from(key), 6) + n) % 6
       return { topic: 'users', partition, offset: n, key, value: 'new' }
@@ -247,8 +247,8 @@ describe.each([
 })
 
 test('ends that compaction has thinned out do not hide the hash', async () => {
-  const root = temporaryFolder()
-  const to = [root, '--topic=users']
+  const logDir = temporaryDir()
+  const to = [logDir, '--topic=users']
   await append([...to, '--partitions=6', '--partitioner=crc32'], linesOf('old'))
   const busy = Array.from({ length: 6 }, (_, partition) => sharedKeyOf(partition))
   await append([...to, '--partitioner=crc32'], linesOf('busy', busy).repeat(1000))
@@ -256,8 +256,8 @@ test('ends that compaction has thinned out do not hide the hash', async () => {
   await append([...to, '--partitioner=crc32', ...rolling], linesOf('busy', busy))
   const compacting = ['--config=cleanup.policy=compact', '--yes', '--no-backup']
   for (let partition = 0; partition < 6; partition++)
-    await succeeds(Compact, join(root, `users-${partition}`), ...compacting)
-  const broker = await served({ dir: root })
+    await succeeds(Compact, join(logDir, `users-${partition}`), ...compacting)
+  const broker = await served({ dir: logDir })
   const live = ['--bootstrap-server', addressOf(broker), '--topic=users']
   expect(await broker.records('users')).toHaveLength(KEYS.length + 2 * busy.length)
   await append(live, linesOf('new'))
@@ -280,11 +280,11 @@ test('the keys of many partitions cost one fetch from each leader', async () => 
 })
 
 test('transaction markers at the ends of the partitions do not hide the keys', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const producer = ['--producer-id=7', '--transactional', '--commit', '--partitioner=crc32']
-  await append([root, '--topic=users', '--partitions=6', ...producer], linesOf('old'))
-  await append([root, '--topic=users'], linesOf('new'))
-  expect(await newPlacesIn([root])).toEqual(placesBy('crc32'))
+  await append([logDir, '--topic=users', '--partitions=6', ...producer], linesOf('old'))
+  await append([logDir, '--topic=users'], linesOf('new'))
+  expect(await newPlacesIn([logDir])).toEqual(placesBy('crc32'))
 })
 
 test.each([
@@ -312,7 +312,7 @@ test('an exported row is checked and placed with one fetch', async () => {
   await append([...to, '--partitioner=crc32'], linesOf('old'))
   let fetchCount = 0
   broker.intercept('Fetch', () => void fetchCount++)
-  const file = join(temporaryFolder(), 'row.ndjson')
+  const file = join(temporaryDir(), 'row.ndjson')
   writeFileSync(file, '{"topic":"dlq","partition":0,"offset":0,"key":"user-7","value":"new"}\n')
   const stdout = await succeeds(Append, ...to, '--input=ndjson', file)
   expect([fetchCount, stdout]).toEqual([1, expect.stringContaining('users-3:')])
@@ -331,7 +331,7 @@ test('keys that cannot be read are no reason to guess, and --partitioner is the 
   const { broker, to } = await inCluster()
   await append([...to, '--partitioner=crc32'], linesOf('old'))
   broker.intercept('Fetch', () => ({ error: 'REQUEST_TIMED_OUT' }))
-  const file = join(temporaryFolder(), 'rows.ndjson')
+  const file = join(temporaryDir(), 'rows.ndjson')
   writeFileSync(file, '{"key":null,"value":"new"}\n{"key":"user-7","value":"new"}\n')
   for (const [command, ...argv] of [
     [Append, '--key=user-7', '--value=new'],
@@ -366,7 +366,7 @@ test('the keys of the other brokers prove the hash if one does not give its own'
 
 describe("the partitioner of a client's file", () => {
   function fileWith(setting: string): string[] {
-    const path = join(temporaryFolder(), 'client.conf')
+    const path = join(temporaryDir(), 'client.conf')
     writeFileSync(path, `${setting}\n`)
     return ['-F', path]
   }

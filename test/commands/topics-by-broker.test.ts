@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import Topics from '../../src/commands/topics.ts'
 import { type BrokerSummary, type ReplicatedTopic, topics } from '../../src/operations/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
 import { once, produce, source } from '../support/mirrored.ts'
@@ -24,10 +24,10 @@ const logsIn = (dir: string): string[] =>
     .map((name) => join(dir, name))
 
 /** The bytes of the segments of a topic, or of all but the metadata log. */
-function bytesIn(root: string, topic = '(?!__cluster_metadata).+'): number {
-  return readdirSync(root)
+function bytesIn(logDir: string, topic = '(?!__cluster_metadata).+'): number {
+  return readdirSync(logDir)
     .filter((name) => new RegExp(`^${topic}-\\d+$`).test(name))
-    .flatMap((name) => logsIn(join(root, name)))
+    .flatMap((name) => logsIn(join(logDir, name)))
     .reduce((sum, path) => sum + statSync(path).size, 0)
 }
 
@@ -98,7 +98,7 @@ describe('the directories of a cluster', () => {
   })
 
   it('count a copy of a node once, and say what they assume without meta.properties', async () => {
-    const [top, copy] = [threeNodes(), join(temporaryFolder(), 'copy')]
+    const [top, copy] = [threeNodes(), join(temporaryDir(), 'copy')]
     cpSync(node(1, top), copy, { recursive: true })
     rmSync(join(node(2, top), 'meta.properties'))
     const dirs = [...IDS.map((id) => node(id, top)), copy]
@@ -193,7 +193,7 @@ describe('the directories of one broker', () => {
       { replicas: 8, unmeasuredReplicas: 4, bytes: bytesIn(first), isComplete: false },
     ])
     expect(one.notes).toMatch(/a log directory of broker 1: it was not named; .*data-1/)
-    renameSync(join(second, 'orders-1'), join(temporaryFolder(), 'away'))
+    renameSync(join(second, 'orders-1'), join(temporaryDir(), 'away'))
     const lost = await byBroker(first, second)
     expect(lost).toMatchObject({ rows: [{ isComplete: false }], exitStatus: 3 })
     expect(lost.notes).toContain('the sums lack orders-1 of broker 1')
@@ -201,26 +201,26 @@ describe('the directories of one broker', () => {
 
   it('leave out the segments in tiered storage', async () => {
     const set = new TieredSet('aiven-plain')
-    const root = set.path('broker-1')
+    const logDir = set.path('broker-1')
     for (const flags of [[], ['--remote', set.bucket]])
-      expect((await byBroker(root, ...flags)).rows).toMatchObject([{ bytes: bytesIn(root) }])
+      expect((await byBroker(logDir, ...flags)).rows).toMatchObject([{ bytes: bytesIn(logDir) }])
     const cluster = new TieredSet('aiven-cluster')
-    const roots = cluster.roots.map(([each]) => each)
-    const argv = [...roots, '--topic', 'overlap', '--remote', cluster.bucket]
+    const logDirs = cluster.roots.map(([each]) => each)
+    const argv = [...logDirs, '--topic', 'overlap', '--remote', cluster.bucket]
     expect((await byTopic(...argv)).rows).toMatchObject([
-      { replicatedBytes: roots.reduce((sum, each) => sum + bytesIn(each, 'overlap'), 0) },
+      { replicatedBytes: logDirs.reduce((sum, each) => sum + bytesIn(each, 'overlap'), 0) },
     ])
   })
 
   it("are not those of a mirror, whose copy is no broker's", async () => {
-    const [broker, root] = [await source({ topics: { orders: {} } }), temporaryFolder()]
+    const [broker, logDir] = [await source({ topics: { orders: {} } }), temporaryDir()]
     produce(broker, 'orders', 2)
-    await once(broker, root)
-    const { rows, notes } = await byBroker(root)
+    await once(broker, logDir)
+    const { rows, notes } = await byBroker(logDir)
     expect(rows).toMatchObject([
-      { broker: null, leaders: null, bytes: bytesIn(root), isComplete: false },
+      { broker: null, leaders: null, bytes: bytesIn(logDir), isComplete: false },
     ])
     expect(notes).toContain("a mirror's copy")
-    expect((await byTopic(root)).rows).toMatchObject([{ replicatedBytes: null }])
+    expect((await byTopic(logDir)).rows).toMatchObject([{ replicatedBytes: null }])
   })
 })

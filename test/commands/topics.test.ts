@@ -12,7 +12,7 @@ import { parseJsonExact } from '../../src/render/json.ts'
 import { expectedBatches } from '../support/expected.ts'
 import { FIXTURES, PARTITIONS } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
@@ -43,19 +43,19 @@ describe('topics', () => {
   })
 
   it('begin with the time of the first record, not with that of its batch', async () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const records = (...times: readonly number[]): string =>
       times.map((timestamp) => `{"timestamp":${timestamp},"value":"a"}\n`).join('')
     const append = async (topic: string, stdin: string, ...flags: string[]): Promise<void> => {
-      const argv = [join(root, `${topic}-0`), '--input', 'ndjson', '--now', '900', ...flags]
+      const argv = [join(logDir, `${topic}-0`), '--input', 'ndjson', '--now', '900', ...flags]
       expect((await runCommand(Append, argv, { stdin })).exitStatus).toBe(0)
     }
     await append('created', records(100, 200, 300))
     await append('created', records(400, 500))
     await append('appended', records(100, 200), '--config', 'message.timestamp.type=LogAppendTime')
     await append('trimmed', records(100, 200, 300))
-    writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\ntrimmed 0 1\n')
-    const times = (await topicsOf([root])).map((topic) => [
+    writeFileSync(join(logDir, 'log-start-offset-checkpoint'), '0\n1\ntrimmed 0 1\n')
+    const times = (await topicsOf([logDir])).map((topic) => [
       topic.topic,
       Number(topic.firstTimestamp),
       Number(topic.lastTimestamp),
@@ -111,30 +111,30 @@ describe('topics', () => {
   })
 
   it('are in natural order, and known without a metadata log as far as directories say', async () => {
-    const root = join(temporaryFolder(), 'data')
+    const logDir = join(temporaryDir(), 'data')
     for (const [from, to] of [
       ['keyed-0', 'keyed-10'],
       ['keyed-1', 'keyed-2'],
     ] as const) {
-      cpSync(join(ROOT, from), join(root, to), { recursive: true })
+      cpSync(join(ROOT, from), join(logDir, to), { recursive: true })
     }
     const [keyed, ...others] = await topicsOf(
-      [root, '--fast'],
+      [logDir, '--fast'],
       /^Note: .* keyed-9 are not here.*\n$/,
     )
     expect(others).toEqual([])
     expect(keyed).toMatchObject({ partitions: 2, partitionsOfCluster: null, settings: null })
     expect(keyed?.records).toBeNull()
-    expect((await runCommand(Topics, [root])).stdout).toContain('configs are not known')
+    expect((await runCommand(Topics, [logDir])).stdout).toContain('configs are not known')
   })
 
   it('are listed without an id if no directory has one that can be read', async () => {
-    const root = join(temporaryFolder(), 'data')
+    const logDir = join(temporaryDir(), 'data')
     for (const name of ['keyed-0', 'keyed-1', 'disorder-0']) {
-      cpSync(join(ROOT, name), join(root, name), { recursive: true })
-      if (name !== 'keyed-1') writeFileSync(join(root, name, 'partition.metadata'), '')
+      cpSync(join(ROOT, name), join(logDir, name), { recursive: true })
+      if (name !== 'keyed-1') writeFileSync(join(logDir, name, 'partition.metadata'), '')
     }
-    const run = await runCommand(Topics, [root, '--fast', '--json'])
+    const run = await runCommand(Topics, [logDir, '--fast', '--json'])
     expect(run.exitStatus).toBe(0)
     expect(run.stderr.match(/partition\.metadata cannot be read/g)).toHaveLength(2)
     const ids = (parseJsonExact(run.stdout) as readonly TopicSummary[]).map((each) => each.topicId)
@@ -147,18 +147,18 @@ describe('topics', () => {
 })
 
 describe("a topic's settings of the log directory", () => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
 
   it('decide what recovery writes', async () => {
-    const run = await runCommand(Recover, [join(root, 'orders-none-0'), '--dry-run', '--json'])
+    const run = await runCommand(Recover, [join(logDir, 'orders-none-0'), '--dry-run', '--json'])
     const { filesChanged } = parseJsonExact(run.stdout) as RepairResult
     // With Kafka's default of index.interval.bytes the indexes would be others.
     expect(filesChanged.filter(({ file }) => file.endsWith('index'))).toEqual([])
   })
 
   it('let retain run, and --config goes before them', async () => {
-    const dir = join(root, 'compacted-0')
+    const dir = join(logDir, 'compacted-0')
     const known = await runCommand(Retain, [dir, '--dry-run', '--json'])
     expect(parseJsonExact(known.stdout)).toMatchObject({
       settings: { 'cleanup.policy': 'compact', 'retention.ms': '-1' },
@@ -170,8 +170,8 @@ describe("a topic's settings of the log directory", () => {
       settings: { 'cleanup.policy': 'delete', 'retention.ms': '1' },
     })
     // Nothing says how long this one is kept.
-    expect((await runCommand(Retain, [join(root, 'orders-none-0')])).exitStatus).toBe(2)
-    rmSync(join(root, '__cluster_metadata-0'), { recursive: true })
+    expect((await runCommand(Retain, [join(logDir, 'orders-none-0')])).exitStatus).toBe(2)
+    rmSync(join(logDir, '__cluster_metadata-0'), { recursive: true })
     expect((await runCommand(Retain, [dir, '--dry-run'])).exitStatus).toBe(2)
   })
 })

@@ -7,7 +7,7 @@ import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import { KafkatsError, openLog } from '../../src/index.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { SEED } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -52,7 +52,7 @@ async function printed(given: Given, ...flags: string[]) {
 }
 
 async function exported(given: Given, ...runs: string[][]) {
-  const file = join(temporaryFolder(), 'out.ndjson')
+  const file = join(temporaryDir(), 'out.ndjson')
   for (const flags of runs) {
     const { exitStatus, stderr } = await runCommand(Export, [
       ...argsOf(given),
@@ -80,7 +80,7 @@ const READERS: Record<string, Reader> = {
   export: (given) => exported(given, []),
   '--resume': (given) => exported(given, ['--until-offset', '40'], ['--resume']),
   'copy --topic': async ({ paths }) => {
-    const copy = join(temporaryFolder(), 'copy')
+    const copy = join(temporaryDir(), 'copy')
     const flags = ['--topic', TOPIC, '--partitions', '1']
     const { exitStatus, stderr } = await runCommand(Copy, [...paths, copy, ...flags])
     if (exitStatus === 2) expect(existsSync(copy)).toBe(false)
@@ -97,7 +97,7 @@ const READERS: Record<string, Reader> = {
     }),
   exportRecords: ({ paths, topic }) =>
     unlessRejected(async () => {
-      const output = join(temporaryFolder(), 'out.ndjson')
+      const output = join(temporaryDir(), 'out.ndjson')
       await exportRecords(paths, { topic, output, onNote })
       return valuesIn(output)
     }),
@@ -178,7 +178,7 @@ describe('parts', () => {
   }
 
   it('gives the ledger of a copy of all segments before the open transactions', async () => {
-    const [dir, entries] = [join(temporaryFolder(), `${TOPIC}-0`), entriesOf(0)]
+    const [dir, entries] = [join(temporaryDir(), `${TOPIC}-0`), entriesOf(0)]
     mkdirSync(dir)
     for (const name of segmentsOf(0)) copyFileSync(join(dirOf(0), name), join(dir, name))
     const end = entries.find(({ outcome }) => outcome === 'open')?.offset ?? Infinity
@@ -201,7 +201,7 @@ describe('parts', () => {
     ['all segments', (names: string[]) => names],
   ])('gives the ledger of a copy of %s, or fails', async (_, choose) => {
     for (const partition of PARTITIONS.slice(0, 2)) {
-      const dir = join(temporaryFolder(), `${TOPIC}-${partition}`)
+      const dir = join(temporaryDir(), `${TOPIC}-${partition}`)
       const names = choose(segmentsOf(partition))
       mkdirSync(dir)
       for (const name of names) copyFileSync(join(dirOf(partition), name), join(dir, name))

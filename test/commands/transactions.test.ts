@@ -9,7 +9,7 @@ import { copyFixture, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { callJson, errorsOf } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
 import { ID, openTransaction } from '../support/server/open-transaction.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 interface Completed {
   readonly producerId: number
@@ -127,12 +127,12 @@ describe('open transactions', () => {
   })
 
   it('are not alone in holding it: the high watermark may have to pass the marker', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'payments-0')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'payments-0')
     const { completed } = await transactionsOf(dir)
     const last = completed.at(-1)
     if (last === undefined) throw new Error('no transactions')
-    const checkpoint = join(root, 'replication-offset-checkpoint')
+    const checkpoint = join(logDir, 'replication-offset-checkpoint')
     const text = readFileSync(checkpoint, 'utf8')
     writeFileSync(checkpoint, text.replace('payments 0 2642', `payments 0 ${last.lastOffset}`))
     rmSync(join(dir, '00000000000000002642.snapshot')) // so that the log is replayed
@@ -168,10 +168,10 @@ describe('completed transactions', () => {
   })
 
   it('of a log directory are left out, which is said, or shown for the partitions that have any', async () => {
-    const root = join(FIXTURES, 'broker-4.1.0')
-    const overview = await runCommand(Transactions, [root])
+    const logDir = join(FIXTURES, 'broker-4.1.0')
+    const overview = await runCommand(Transactions, [logDir])
     expect(overview.stdout).toContain('\nCompleted transactions are left out: --all lists them.\n')
-    const { stdout } = await runCommand(Transactions, [root, '--all'])
+    const { stdout } = await runCommand(Transactions, [logDir, '--all'])
     expect(stdout.match(/^==> .* <==$/gm)).toEqual([
       '==> payments-0 <==',
       '==> __consumer_offsets-0 <==',
@@ -197,15 +197,15 @@ describe('completed transactions', () => {
 describe('an open transaction beside __transaction_state', () => {
   /** The last marker of payments-0 is gone, and `__transaction_state` ends at an offset. */
   async function withoutMarker(end: number): Promise<string> {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of ['payments-0', '__transaction_state-0']) {
-      renameSync(copyFixture(`broker-4.1.0/${name}`), join(root, name))
+      renameSync(copyFixture(`broker-4.1.0/${name}`), join(logDir, name))
     }
-    writeFileSync(join(root, 'replication-offset-checkpoint'), '')
-    await runCommand(Truncate, [join(root, 'payments-0'), '--to-offset', '2641', '--no-backup'])
-    const state = join(root, '__transaction_state-0')
+    writeFileSync(join(logDir, 'replication-offset-checkpoint'), '')
+    await runCommand(Truncate, [join(logDir, 'payments-0'), '--to-offset', '2641', '--no-backup'])
+    const state = join(logDir, '__transaction_state-0')
     await runCommand(Truncate, [state, '--to-offset', String(end), '--no-backup'])
-    return join(root, 'payments-0')
+    return join(logDir, 'payments-0')
   }
 
   it.each([

@@ -16,23 +16,23 @@ async function truncate(dir: string, ...flags: string[]) {
   return stdout
 }
 
-async function offsetsIn(root: string) {
-  return (await groups(root)).flatMap(({ groupId, offsets }) =>
+async function offsetsIn(logDir: string) {
+  return (await groups(logDir)).flatMap(({ groupId, offsets }) =>
     offsets.map(({ topic, partition, offset }) => ({ groupId, topic, partition, offset })),
   )
 }
 
 it('names the groups beyond the log end, with a command that moves only those offsets', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const dir = join(root, 'orders-none-0')
-  const before = await offsetsIn(root)
+  const logDir = copyFixture('broker-4.1.0')
+  const dir = join(logDir, 'orders-none-0')
+  const before = await offsetsIn(logDir)
   const named = 'the group billing-kip848 is at offset 2000, beyond the new log end 450'
   expect(await truncate(dir, '--to-offset=450', '--dry-run')).toContain(named)
   const text = await truncate(dir, '--to-offset=450')
   expect(text).toContain(named)
   expect(text).not.toContain('txgroup')
   expect((await runLine(/"kafkats (groups .*)"/.exec(text)?.[1] ?? '')).exitStatus).toBe(0)
-  expect(await offsetsIn(root)).toEqual(
+  expect(await offsetsIn(logDir)).toEqual(
     before.map((it) =>
       it.topic === 'orders-none' && it.offset > 450n ? { ...it, offset: 450n } : it,
     ),
@@ -40,10 +40,10 @@ it('names the groups beyond the log end, with a command that moves only those of
 })
 
 it('leaves them marked in the list of groups', async () => {
-  const root = copyFixture('broker-4.1.0')
-  expect((await runCommand(Groups, [root])).stdout).not.toContain('beyond')
-  await truncate(join(root, 'orders-none-0'), '--to-offset=450')
-  expect((await runCommand(Groups, [root])).stdout).toMatch(
+  const logDir = copyFixture('broker-4.1.0')
+  expect((await runCommand(Groups, [logDir])).stdout).not.toContain('beyond')
+  await truncate(join(logDir, 'orders-none-0'), '--to-offset=450')
+  expect((await runCommand(Groups, [logDir])).stdout).toMatch(
     /billing-kip848: 1 offset beyond the log end.*\(orders-none-0\)/,
   )
 })
@@ -57,24 +57,24 @@ it.each<[string, (dir: string) => void]>([
   ['is not there', (dir) => rmSync(dir, { recursive: true })],
   ['is damaged', (dir) => flip(nth(storedBatches(dir), 1))],
 ])('says that groups are unknown if their partition %s', async (_, harm) => {
-  const root = copyFixture('broker-4.1.0')
-  harm(join(root, '__consumer_offsets-0'))
-  expect(await truncate(join(root, 'orders-none-0'), '--to-offset=450')).toContain(
+  const logDir = copyFixture('broker-4.1.0')
+  harm(join(logDir, '__consumer_offsets-0'))
+  expect(await truncate(join(logDir, 'orders-none-0'), '--to-offset=450')).toContain(
     'not all groups were checked',
   )
 })
 
 it('names the running cluster if the offsets cannot be reset in the log directory', async () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, '__cluster_metadata-0'), { recursive: true })
-  expect(await truncate(join(root, 'orders-none-0'), '--to-offset=450')).toContain(
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, '__cluster_metadata-0'), { recursive: true })
+  expect(await truncate(join(logDir, 'orders-none-0'), '--to-offset=450')).toContain(
     'groups --bootstrap-server HOST:PORT --reset-offsets',
   )
 })
 
 it('names a share group', async () => {
-  const root = copyFixture('share-groups')
-  for (const state of [0, 1].map((n) => join(root, `__share_group_state-${n}`))) {
+  const logDir = copyFixture('share-groups')
+  for (const state of [0, 1].map((n) => join(logDir, `__share_group_state-${n}`))) {
     let stdin = ''
     for await (const { key, value } of readRecords(state, { encoding: 'hex' })) {
       if (typeof key !== 'string' || typeof value !== 'string' || !key.startsWith('0000')) continue
@@ -85,7 +85,7 @@ it('names a share group', async () => {
     }
     await runCommand(Append, [state, '-K:', '--encoding=hex'], { stdin })
   }
-  expect(await truncate(join(root, 't-grow-0'), '--to-offset=0')).toMatch(
+  expect(await truncate(join(logDir, 't-grow-0'), '--to-offset=0')).toMatch(
     /the share group \S+ is at offset 50, beyond/,
   )
 })

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import Diff from '../../src/commands/diff.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { batchesOf } from '../support/folders/log-difference.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import {
   alter,
@@ -33,7 +33,7 @@ const OLD = { batches: appended(COMMON, 0, [2, 2, 2]) }
 const NEW = { batches: appended(COMMON, 1, [2, 2]) }
 
 function replica(history: ReplicaHistory, options?: DirectoryOptions, name = 'orders-0'): string {
-  return writeHistory(join(temporaryFolder(), name), history, options)
+  return writeHistory(join(temporaryDir(), name), history, options)
 }
 
 function endAt(dir: string): bigint {
@@ -41,10 +41,10 @@ function endAt(dir: string): bigint {
 }
 
 async function match(dir: string, leader: string, status = 0, ...flags: string[]): Promise<string> {
-  const before = folderBytes(dir)
+  const before = dirBytes(dir)
   const { exitStatus, output } = await runCommand(Truncate, [dir, '--to-match', leader, ...flags])
   expect(exitStatus, output).toBe(status)
-  if (status !== 0) expect(folderBytes(dir)).toEqual(before)
+  if (status !== 0) expect(dirBytes(dir)).toEqual(before)
   return output.replaceAll(/\s+/g, ' ')
 }
 
@@ -61,7 +61,7 @@ test("the command that diff prints makes Kafka's old leader match, and a second 
   expect(await printedByDiff(leader, old)).toEqual([command])
   expect(await printedByDiff(dirname(old), dirname(leader), '--topic=forked')).toEqual([command])
   expect(await printedByDiff(disks, '--topic=forked')).toEqual([command])
-  const before = folderBytes(leader)
+  const before = dirBytes(leader)
   expect(await match(old, disks, 0, '--dry-run')).toContain('60 records would be removed')
   expect(endAt(old)).toBe(170n)
   expect(await match(old, leader, 0, '--broker-is-stopped')).toContain('at offset 110')
@@ -70,14 +70,14 @@ test("the command that diff prints makes Kafka's old leader match, and a second 
     /nothing has diverged.*Nothing had to change/,
   )
   expect(await printedByDiff(old, leader)).toEqual([])
-  expect(folderBytes(leader)).toEqual(before)
+  expect(dirBytes(leader)).toEqual(before)
 })
 
 test('keeps a backup, and leaves the marker of an open transaction to the leader', async () => {
-  const dir = writeReplica(join(temporaryFolder(), 'orders-0'), { segmentBytes: 2000 })
+  const dir = writeReplica(join(temporaryDir(), 'orders-0'), { segmentBytes: 2000 })
   const options = { segmentBytes: 3000, divergesAt: 45 }
-  const leader = writeReplica(join(temporaryFolder(), 'orders-0'), options)
-  const before = folderBytes(dir)
+  const leader = writeReplica(join(temporaryDir(), 'orders-0'), options)
+  const before = dirBytes(dir)
   const byOffset = [dir, `--to-offset=${nth([...batchesOf(dir)], 45).baseOffset}`, '--dry-run']
   expect((await runCommand(Truncate, byOffset)).output).toContain('--producer-id 7')
   const output = await match(dir, leader)
@@ -94,7 +94,7 @@ test('--to-epoch names it if it has nothing to remove', async () => {
 
 describe('the leader', () => {
   test('may be in an archive', async () => {
-    const [dir, archive] = [replica(OLD), join(temporaryFolder(), 'leader.zip')]
+    const [dir, archive] = [replica(OLD), join(temporaryDir(), 'leader.zip')]
     writeFileSync(archive, zipOf(zipEntriesOf(dirname(replica(NEW))), 'deflated'))
     await match(dir, archive)
     expect(endAt(dir)).toBe(10n)
@@ -108,12 +108,12 @@ describe('the leader', () => {
 
   test('of a renamed copy is found by its topic id, unless several partitions have it', async () => {
     const dir = replica(OLD, { topicId: ID }, 'saved')
-    const root = dirname(replica(NEW, { topicId: ID }))
-    writeHistory(join(root, 'audit-0'), OLD, { topicId: OTHER_ID })
-    await match(dir, root)
+    const logDir = dirname(replica(NEW, { topicId: ID }))
+    writeHistory(join(logDir, 'audit-0'), OLD, { topicId: OTHER_ID })
+    await match(dir, logDir)
     expect(endAt(dir)).toBe(10n)
-    writeHistory(join(root, 'orders-1'), NEW, { topicId: ID })
-    expect(await match(dir, root, 2)).toContain('nothing tells which partition')
+    writeHistory(join(logDir, 'orders-1'), NEW, { topicId: ID })
+    expect(await match(dir, logDir, 2)).toContain('nothing tells which partition')
   })
 
   const unrelated = (epoch: number): ReplicaHistory => ({
@@ -204,11 +204,11 @@ describe('a damaged leader', () => {
   }
 
   test.each(Object.keys(HARMS))('does not take the only intact copy with it: %s', async (harm) => {
-    const dir = writeReplica(join(temporaryFolder(), 'orders-0'), { segmentBytes: 2000 })
-    const root = temporaryFolder()
-    cpSync(dirname(dir), root, { recursive: true })
-    HARMS[harm]?.(join(root, 'orders-0'))
-    expect(await match(dir, root, 3, '--accept-loss')).toContain('is damaged at offset')
+    const dir = writeReplica(join(temporaryDir(), 'orders-0'), { segmentBytes: 2000 })
+    const logDir = temporaryDir()
+    cpSync(dirname(dir), logDir, { recursive: true })
+    HARMS[harm]?.(join(logDir, 'orders-0'))
+    expect(await match(dir, logDir, 3, '--accept-loss')).toContain('is damaged at offset')
   })
 
   test('serves if its checkpoint says where the epoch ended, and not without one', async () => {

@@ -9,10 +9,10 @@ import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { readOffsetCheckpoint } from '../../src/storage/checkpoints/offset-checkpoint.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderBytes, restored } from '../support/folders/repaired.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirBytes, restored } from '../support/folders/repaired.ts'
+import { dirState } from '../support/folders/state.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const NOW = ['--now', '2026-01-01T00:00:00Z']
 
@@ -22,11 +22,11 @@ function resultOf(run: CommandRun): RepairResult {
 }
 
 /** A log directory with one partition and what the broker's checkpoints said of it. */
-function copyRoot(partition: string): string {
-  const root = join(temporaryFolder(), 'root')
-  mkdirSync(root)
+function copyLogDir(partition: string): string {
+  const logDir = join(temporaryDir(), 'root')
+  mkdirSync(logDir)
   const source = join(FIXTURES, 'broker-4.1.0')
-  cpSync(join(source, partition), join(root, partition), { recursive: true })
+  cpSync(join(source, partition), join(logDir, partition), { recursive: true })
   for (const name of [
     'meta.properties',
     'recovery-point-offset-checkpoint',
@@ -34,20 +34,20 @@ function copyRoot(partition: string): string {
     'replication-offset-checkpoint',
     'cleaner-offset-checkpoint',
   ]) {
-    cpSync(join(source, name), join(root, name))
+    cpSync(join(source, name), join(logDir, name))
   }
-  writeFileSync(join(root, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":7}')
-  return root
+  writeFileSync(join(logDir, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":7}')
+  return logDir
 }
 
-function checkpoint(root: string, name: string): ReadonlyMap<string, bigint> {
-  return readOffsetCheckpoint(diskFileSystem, join(root, `${name}-checkpoint`))
+function checkpoint(logDir: string, name: string): ReadonlyMap<string, bigint> {
+  return readOffsetCheckpoint(diskFileSystem, join(logDir, `${name}-checkpoint`))
 }
 
 describe('--to-offset', () => {
   it('cuts the end, and what was cut can be put back', async () => {
     const dir = copyFixture('broker-4.1.0/payments-0')
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const run = await runCommand(Truncate, [dir, '--to-offset', '1000', '--json', ...NOW])
     const result = resultOf(run)
     expect(result).toMatchObject({
@@ -81,13 +81,13 @@ describe('--to-offset', () => {
   it.each(['orders-none-0', 'trimmed-0', 'compacted-0', 'payments-0', '__transaction_state-0'])(
     'changes no file of %s if there is nothing to remove',
     async (name) => {
-      for (const dir of [join(copyRoot(name), name), copyFixture(`broker-4.1.0/${name}`)]) {
-        const before = folderState(join(dir, '..'))
+      for (const dir of [join(copyLogDir(name), name), copyFixture(`broker-4.1.0/${name}`)]) {
+        const before = dirState(join(dir, '..'))
         for (const goal of ['--to-offset=9999', '--before-offset=0']) {
           const run = await runCommand(Truncate, [dir, goal, '--json', '--now=2030-01-01'])
           expect(resultOf(run)).toMatchObject({ filesChanged: [], backup: null })
         }
-        expect(folderState(join(dir, '..'))).toEqual(before)
+        expect(dirState(join(dir, '..'))).toEqual(before)
       }
     },
   )
@@ -100,14 +100,14 @@ describe('--to-offset', () => {
   })
 
   it('lowers the start that the log directory remembers', async () => {
-    const root = copyRoot('trimmed-0')
-    expect(checkpoint(root, 'log-start-offset').get('trimmed-0')).toBe(137n)
-    const dir = join(root, 'trimmed-0')
+    const logDir = copyLogDir('trimmed-0')
+    expect(checkpoint(logDir, 'log-start-offset').get('trimmed-0')).toBe(137n)
+    const dir = join(logDir, 'trimmed-0')
     const run = await runCommand(Truncate, [dir, '--to-offset', '130', '--json', ...NOW])
     expect(resultOf(run)).toMatchObject({ logEndOffset: expect.any(Number) as number })
-    expect(checkpoint(root, 'log-start-offset').get('trimmed-0') ?? 0n).toBeLessThanOrEqual(130n)
-    expect(checkpoint(root, 'recovery-point-offset').get('trimmed-0')).toBe(130n)
-    expect(readFileSync(join(root, '.kafka_cleanshutdown'), 'utf8')).toContain('brokerEpoch')
+    expect(checkpoint(logDir, 'log-start-offset').get('trimmed-0') ?? 0n).toBeLessThanOrEqual(130n)
+    expect(checkpoint(logDir, 'recovery-point-offset').get('trimmed-0')).toBe(130n)
+    expect(readFileSync(join(logDir, '.kafka_cleanshutdown'), 'utf8')).toContain('brokerEpoch')
   })
 })
 
@@ -122,11 +122,11 @@ describe('--to-epoch', () => {
 
   it('is refused for one that never was', async () => {
     const dir = copyFixture('broker-4.1.0/payments-0')
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const run = await runCommand(Truncate, [dir, '--to-epoch', '9'])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('leader epoch 9 is not known: the latest one is')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 })
 
@@ -136,7 +136,7 @@ describe('--before-offset', () => {
     const run = await runCommand(Truncate, [dir, '--before-offset', '1000', '--json', ...NOW])
     const result = resultOf(run)
     const first = Number(
-      Object.keys(folderBytes(dir))
+      Object.keys(dirBytes(dir))
         .find((name) => name.endsWith('.log'))
         ?.slice(0, 20),
     )
@@ -147,14 +147,14 @@ describe('--before-offset', () => {
   })
 
   it('notes the start in a log directory and leaves the segments', async () => {
-    const root = copyRoot('orders-none-0')
-    const dir = join(root, 'orders-none-0')
-    const logs = Object.keys(folderBytes(dir)).filter((name) => name.endsWith('.log'))
+    const logDir = copyLogDir('orders-none-0')
+    const dir = join(logDir, 'orders-none-0')
+    const logs = Object.keys(dirBytes(dir)).filter((name) => name.endsWith('.log'))
     const run = await runCommand(Truncate, [dir, '--before-offset', '1000', '--json', ...NOW])
     expect(resultOf(run)).toMatchObject({ logStartOffset: 1000, bytesRemoved: 0 })
-    expect(checkpoint(root, 'log-start-offset').get('orders-none-0')).toBe(1000n)
-    expect(checkpoint(root, 'log-start-offset').get('trimmed-0')).toBe(137n)
-    expect(Object.keys(folderBytes(dir)).filter((name) => name.endsWith('.log'))).toEqual(logs)
+    expect(checkpoint(logDir, 'log-start-offset').get('orders-none-0')).toBe(1000n)
+    expect(checkpoint(logDir, 'log-start-offset').get('trimmed-0')).toBe(137n)
+    expect(Object.keys(dirBytes(dir)).filter((name) => name.endsWith('.log'))).toEqual(logs)
   })
 
   it('keeps to the high watermark, and to the policy', async () => {
@@ -174,8 +174,8 @@ it.each([
   [1010, 1010],
   [1111, 1110],
 ])('a log cut to offset %i has nothing from before its start', async (to, start) => {
-  const root = copyRoot('orders-none-0')
-  const dir = join(root, 'orders-none-0')
+  const logDir = copyLogDir('orders-none-0')
+  const dir = join(logDir, 'orders-none-0')
   await runCommand(Truncate, [dir, '--before-offset', '1110', ...NOW])
   const args = [dir, '--to-offset', String(to), '--json', '--now', '2026-01-01T00:00:01Z']
   expect(resultOf(await runCommand(Truncate, args))).toMatchObject({
@@ -199,22 +199,22 @@ describe('usage', () => {
   })
 
   it('takes one partition, not a log directory', async () => {
-    const run = await runCommand(Truncate, [copyRoot('keyed-0'), '--to-offset', '1'])
+    const run = await runCommand(Truncate, [copyLogDir('keyed-0'), '--to-offset', '1'])
     expect(run.exitStatus).toBe(2)
     expect(run.stderr).toContain('is a log directory')
   })
 
   it('foretells in words what it would do', async () => {
-    const folder = join(FIXTURES, 'broker-4.1.0/trimmed-0')
+    const dir = join(FIXTURES, 'broker-4.1.0/trimmed-0')
     const run = await runCommand(Truncate, [
-      folder,
+      dir,
       '--to-offset',
       '399',
       '--dry-run',
       '--verbose',
       ...NOW,
     ])
-    expect(run.stdout.replaceAll(folder, 'trimmed-0')).toMatchInlineSnapshot(`
+    expect(run.stdout.replaceAll(dir, 'trimmed-0')).toMatchInlineSnapshot(`
       "trimmed-0: offsets 137 to 395 (last was 399), 7 segments
       4 records would be removed, at offsets 396 to 399.
         trimmed-0: the log ends at 396, because the batch that contains offset 399 is removed as a whole
@@ -235,10 +235,15 @@ describe('usage', () => {
 
   it('writes the backup to the given directory, but not into a log directory', async () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
-    const place = join(temporaryFolder(), 'kept')
+    const place = join(temporaryDir(), 'kept')
     const flags = ['--to-offset', '1', '--json', ...NOW]
-    const inRoot = await runCommand(Truncate, [dir, '--backup-dir', copyRoot('keyed-1'), ...flags])
-    expect(inRoot.exitStatus).toBe(2)
+    const inLogDir = await runCommand(Truncate, [
+      dir,
+      '--backup-dir',
+      copyLogDir('keyed-1'),
+      ...flags,
+    ])
+    expect(inLogDir.exitStatus).toBe(2)
     const result = resultOf(await runCommand(Truncate, [dir, '--backup-dir', place, ...flags]))
     expect(result.backup).toBe(join(place, 'keyed-0', 'kafkats-cut-20260101T000000Z'))
     expect(readFileSync(join(result.backup ?? '', 'manifest.json'), 'utf8')).toContain('truncate')

@@ -5,7 +5,7 @@ import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords } from '../../src/operations/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 
@@ -39,11 +39,11 @@ describe('a filter that needs what cannot be decoded', () => {
   })
 
   test('erases nothing, and rejects in the library', async () => {
-    const { dir, root, values, read } = await logOf()
+    const { dir, root: logDir, values, read } = await logOf()
     const run = await runCommand(Erase, [dir, ...values, '--where=id = 1', '--yes'])
     expect([run.exitStatus, (await read()).stdout]).toEqual([1, '012'])
-    const output = join(temporaryFolder(), 'out.csv')
-    const options = { output, valueDecoder: 'avro', valueSchema: root, where: 'id = 1' }
+    const output = join(temporaryDir(), 'out.csv')
+    const options = { output, valueDecoder: 'avro', valueSchema: logDir, where: 'id = 1' }
     await expect(exportRecords(dir, options)).rejects.toThrow('no schema with the id 8')
   })
 
@@ -73,10 +73,10 @@ describe('a filter that needs what cannot be decoded', () => {
 test.each(['csv', 'parquet'])('one Avro file for two ids leaves no %s', async (format) => {
   const { dir, decoding } = await logOf('61:000000000702')
   await appendHex(dir, '61:000000000802')
-  const folder = temporaryFolder()
-  const argv = [dir, ...decoding, '-o', join(folder, `out.${format}`)]
+  const directory = temporaryDir()
+  const argv = [dir, ...decoding, '-o', join(directory, `out.${format}`)]
   const { stderr, exitStatus } = await runCommand(Export, argv)
   expect(stderr).toMatch(/^Error: the values have the schema ids 7 and 8/)
-  expect([exitStatus, readdirSync(folder)]).toEqual([1, []])
+  expect([exitStatus, readdirSync(directory)]).toEqual([1, []])
   expect((await runCommand(Export, [...argv, '--offset=3'])).exitStatus).toBe(0)
 })

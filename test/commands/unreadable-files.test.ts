@@ -8,8 +8,8 @@ import { openLog } from '../../src/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { type ReadFailure, withFailingReads } from '../support/failing-reads.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
 import {
   commandNamed,
@@ -35,18 +35,18 @@ type Outcome = string | number | Refusal
 const fixture = (name: string): string => join(FIXTURES, 'broker-4.1.0', name)
 
 /** A log directory with a copy of the partition, another topic and a `lost+found`. */
-function logDirectory(partition: string, change?: (dir: string, root: string) => void): Case {
-  const base = temporaryFolder()
-  const [root, dir] = [join(base, 'root'), join(base, 'root', basename(partition))]
-  adopt([partition, fixture('appendtime-0'), fixture('__consumer_offsets-0')], root)
-  mkdirSync(join(root, 'lost+found'))
-  change?.(dir, root)
+function logDirectory(partition: string, change?: (dir: string, logDir: string) => void): Case {
+  const base = temporaryDir()
+  const [logDir, dir] = [join(base, 'root'), join(base, 'root', basename(partition))]
+  adopt([partition, fixture('appendtime-0'), fixture('__consumer_offsets-0')], logDir)
+  mkdirSync(join(logDir, 'lost+found'))
+  change?.(dir, logDir)
   return { base, named: { paths: [dir] } }
 }
 
 /** The first five segments have committed and aborted transactions, and are quicker to read than all. */
 function firstPayments(): string {
-  const dir = join(temporaryFolder(), 'payments-0')
+  const dir = join(temporaryDir(), 'payments-0')
   const filter = (path: string): boolean => !(Number.parseInt(basename(path)) > 326)
   cpSync(fixture('payments-0'), dir, { recursive: true, filter })
   return dir
@@ -65,26 +65,26 @@ function loseSegment(at: number, suffixes: readonly string[]): (dir: string) => 
 
 const SEGMENT = ['.log', '.index', '.timeindex']
 
-function listAppend(_: string, root: string): void {
-  const dir = join(root, 'kafkats-unfinished', 'append.1')
+function listAppend(_: string, logDir: string): void {
+  const dir = join(logDir, 'kafkats-unfinished', 'append.1')
   mkdirSync(dir, { recursive: true })
   writeFileSync(join(dir, 'partitions.ndjson'), '{"command":"import"}\n{"trimmed-0":null}\n')
 }
 
 /** Only the mirror's state says that the deleted offsets were lost. */
-function markAsMirror(_: string, root: string): void {
+function markAsMirror(_: string, logDir: string): void {
   const lostOffsets = [{ partition: 0, firstOffset: '0', lastOffset: '136', timestamp: 1 }]
   const times = { startTimestamp: 1, lastCompleteTimestamp: 1, lastGapTimestamp: 1 }
   const known = { records: 'complete', configs: 'read', mayLackTombstones: false }
   const topics = [{ topic: 'trimmed', ...known, ...times, lostOffsets }]
   const state = { isComplete: true, lastCompleteTimestamp: 1, unreadGroups: [], topics }
-  writeFileSync(join(root, 'kafkats-mirror.json'), '{"clusterId":"MkU3OEVBNTcwNTJENDM2Qg"}')
-  writeFileSync(join(root, 'kafkats-mirror-state.json'), JSON.stringify(state))
+  writeFileSync(join(logDir, 'kafkats-mirror.json'), '{"clusterId":"MkU3OEVBNTcwNTJENDM2Qg"}')
+  writeFileSync(join(logDir, 'kafkats-mirror-state.json'), JSON.stringify(state))
 }
 
 /** Outside a log directory, the log start is in the partition's `kafkats-checkpoint`. */
 async function programLog(): Promise<Case> {
-  const base = temporaryFolder()
+  const base = temporaryDir()
   const dir = join(base, 'root', 'jobs-0')
   await using log = await openLog(dir)
   for (const value of ['a', 'b', 'c']) await log.append({ value })
@@ -250,14 +250,17 @@ it.each(['EIO', 'EACCES'] as const)(
 )
 
 it.each(['_schemas-0', 'files'])('no value is left undecoded after EIO in %s', async (place) => {
-  const root = temporaryFolder()
-  const [dir, schemas] = [join(root, 'orders-0'), join(root, place)]
+  const logDir = temporaryDir()
+  const [dir, schemas] = [join(logDir, 'orders-0'), join(logDir, place)]
   const hex = (json: object): string => Buffer.from(JSON.stringify(json)).toString('hex')
   const version = { subject: 'orders-value', version: 1 }
   const key = hex({ keytype: 'SCHEMA', ...version, magic: 1 })
-  await appendHex(join(root, '_schemas-0'), `${key}:${hex({ ...version, id: 7, schema: '"int"' })}`)
-  mkdirSync(join(root, 'files'))
-  writeFileSync(join(root, 'files', '7.avsc'), '"int"')
+  await appendHex(
+    join(logDir, '_schemas-0'),
+    `${key}:${hex({ ...version, id: 7, schema: '"int"' })}`,
+  )
+  mkdirSync(join(logDir, 'files'))
+  writeFileSync(join(logDir, 'files', '7.avsc'), '"int"')
   await appendHex(dir, '00:000000000754')
   const read = await commandNamed('read')
   const argv = [dir, '--json', '--value-decoder=avro', '--value-schema', schemas]
@@ -272,28 +275,28 @@ describe('a writer that cannot read the proof of a loss changes nothing', () => 
 
   function withOnlyCheckpoints(): { readonly dir: string; readonly root: string } {
     const { base } = lostEnd()
-    const [root, dir] = [join(base, 'root'), join(base, 'root', 'disorder-0')]
+    const [logDir, dir] = [join(base, 'root'), join(base, 'root', 'disorder-0')]
     rmSync(join(dir, '00000000000000000600.snapshot'))
-    return { dir, root }
+    return { dir, root: logDir }
   }
 
   it.each(['append', 'recover', 'reindex'])('%s', async (name) => {
-    const { dir, root } = withOnlyCheckpoints()
-    const before = folderState(root)
+    const { dir, root: logDir } = withOnlyCheckpoints()
+    const before = dirState(logDir)
     const command = await commandNamed(name)
     const run = await withFailingReads('EIO', isProof, () =>
       runCommand(command, [dir], { stdin: 'value\n' }),
     )
     expect([run.exitStatus, run.output]).toEqual([1, expect.stringContaining('EIO')])
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('the broker', async () => {
-    const { root } = withOnlyCheckpoints()
-    const before = folderState(root)
-    const start = withFailingReads('EIO', isProof, () => startBroker({ dir: root, port: 0 }))
+    const { root: logDir } = withOnlyCheckpoints()
+    const before = dirState(logDir)
+    const start = withFailingReads('EIO', isProof, () => startBroker({ dir: logDir, port: 0 }))
     await expect(start).rejects.toMatchObject({ name: 'StorageIoError' })
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 })
 
@@ -316,7 +319,7 @@ it.each(Object.entries(NEIGHBOURS))('a writer and the broker do without %s', asy
 it('adopt of one partition does without another topic, also if no checkpoint has the log starts', async () => {
   const { base, named } = logDirectory(fixture('trimmed-0'))
   rmSync(join(base, 'root', 'log-start-offset-checkpoint'))
-  const into = temporaryFolder()
+  const into = temporaryDir()
   const command = await commandNamed('adopt')
   const run = await withFailingReads(
     'EACCES',

@@ -7,10 +7,10 @@ import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { withFailingReads } from '../support/failing-reads.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
-import { rootWith } from '../support/readers.ts'
+import { logDirWith } from '../support/readers.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -90,11 +90,11 @@ it.each([
 })
 
 it('the broker keeps the proof of a loss while it cannot judge the gap', async () => {
-  const root = rootWith(join(temporaryFolder(), 'root'), ['orders-none-0'])
+  const logDir = logDirWith(join(temporaryDir(), 'root'), ['orders-none-0'])
   for (const suffix of ['.log', '.index', '.timeindex'])
-    rmSync(join(root, 'orders-none-0', `00000000000000000450${suffix}`))
-  const before = folderState(root)
-  const start = withEio(/0900\.snapshot$/, () => startBroker({ dir: root, port: 0 }))
+    rmSync(join(logDir, 'orders-none-0', `00000000000000000450${suffix}`))
+  const before = dirState(logDir)
+  const start = withEio(/0900\.snapshot$/, () => startBroker({ dir: logDir, port: 0 }))
   await expect(start).rejects.toMatchObject({ name: 'StorageIoError' })
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
 })

@@ -6,7 +6,7 @@ import Info from '../../src/commands/info.ts'
 import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
 import { info, verify } from '../../src/operations/index.ts'
-import { partOfRoot } from '../support/folders/part-of-root.ts'
+import { partOfLogDir } from '../support/folders/part-of-root.ts'
 import { tearLastBatch } from '../support/folders/torn.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
@@ -14,9 +14,9 @@ const STARTS = 'A broker can start'
 const FULL = /^The disk of .* is full/
 
 /** Mounting a small file system would need privileges. */
-function rootOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
-  const root = partOfRoot('orders-none-0')
-  const own = fs.statfsSync(root)
+function logDirOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
+  const logDir = partOfLogDir('orders-none-0')
+  const own = fs.statfsSync(logDir)
   vi.spyOn(fs, 'statfsSync').mockImplementation(() => Object.assign(own, stats))
   if (accessCode !== undefined)
     vi.spyOn(fs, 'accessSync').mockImplementation(() => {
@@ -27,18 +27,18 @@ function rootOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
     vi.restoreAllMocks()
     syncBuiltinESMExports()
   })
-  return root
+  return logDir
 }
 
 test.each([undefined, 'EACCES'])(
   'verify begins with a full disk, and a command that works (access: %s)',
   async (accessCode) => {
-    const root = rootOnDisk({ bavail: 0 }, accessCode)
-    const { exitStatus, stdout } = await runCommand(Verify, [root])
+    const logDir = logDirOnDisk({ bavail: 0 }, accessCode)
+    const { exitStatus, stdout } = await runCommand(Verify, [logDir])
     expect([exitStatus, stdout]).toEqual([0, expect.stringMatching(FULL)])
     expect(stdout).not.toContain(STARTS)
     const words = shellWords(/"kafkats retain ([^"]+)"/.exec(stdout)?.[1] ?? '')
-    expect(words).toEqual([root, '--dry-run'])
+    expect(words).toEqual([logDir, '--dry-run'])
     // No topic of the fixture has a limit of its own.
     const plain = await runCommand(Retain, words)
     expect([plain.exitStatus, plain.stdout]).toEqual([0, expect.stringContaining('--config')])
@@ -50,9 +50,9 @@ test.each([undefined, 'EACCES'])(
 test.each(['.', 'orders-none-0'])(
   '%s on a full disk gets no repair that needs room',
   async (name) => {
-    const root = rootOnDisk({ bavail: 0 })
-    const path = join(root, name)
-    tearLastBatch(join(root, 'orders-none-0'))
+    const logDir = logDirOnDisk({ bavail: 0 })
+    const path = join(logDir, name)
+    tearLastBatch(join(logDir, 'orders-none-0'))
     for (const command of [Verify, Info]) {
       const { stdout } = await runCommand(command, [path])
       expect(stdout).toMatch(FULL)
@@ -60,11 +60,11 @@ test.each(['.', 'orders-none-0'])(
       expect(stdout).not.toMatch(/kafkats (recover|reindex) /)
     }
     const { findings } = await verify(path)
-    expect(findings[0]).toMatchObject({ code: 'K45-disk-full', file: root })
+    expect(findings[0]).toMatchObject({ code: 'K45-disk-full', file: logDir })
     expect(findings.length).toBeGreaterThan(1)
     const { isDiskFull, problems, next } = await info(path)
     expect([isDiskFull, problems[0]]).toEqual([true, expect.stringContaining(' is full')])
-    expect(shellWords(next[0]?.command ?? '')).toEqual(['retain', root, '--dry-run'])
+    expect(shellWords(next[0]?.command ?? '')).toEqual(['retain', logDir, '--dry-run'])
   },
 )
 
@@ -73,9 +73,9 @@ test.each([
   ['a mount without sizes', { blocks: 0, bavail: 0 }, undefined],
   ['a disk with a free MiB', { bsize: 4096, bavail: 256 }, undefined],
 ])('%s is not full', async (_, stats, accessCode) => {
-  const root = rootOnDisk(stats, accessCode)
-  expect((await runCommand(Info, [root])).stdout).not.toContain(' is full')
-  const { stdout } = await runCommand(Verify, [root])
+  const logDir = logDirOnDisk(stats, accessCode)
+  expect((await runCommand(Info, [logDir])).stdout).not.toContain(' is full')
+  const { stdout } = await runCommand(Verify, [logDir])
   expect(stdout).toContain(STARTS)
   expect(stdout).not.toContain(' is full')
 })

@@ -5,7 +5,7 @@ import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { verify } from '../../src/operations/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import {
   flip,
   logsOf,
@@ -13,7 +13,7 @@ import {
   removeSegment,
   storedBatches,
 } from '../support/folders/written-replicas.ts'
-import { rootWith, runLine } from '../support/readers.ts'
+import { logDirWith, runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
@@ -76,19 +76,19 @@ it('a file is checked with the log start offset of its log directory', async () 
 })
 
 it('a log directory that is named twice counts once', async () => {
-  const link = join(temporaryFolder(), 'link')
+  const link = join(temporaryDir(), 'link')
   symlinkSync(BROKER, link)
   expect(await resultOf([BROKER, `${BROKER}/`, link])).toEqual(await resultOf([BROKER]))
 })
 
 it.each<[string, () => string]>([
   ['its backup', () => copyFixture('broker-4.1.0')],
-  ['another cluster', () => rootWith(temporaryFolder(), ['keyed-0'])],
+  ['another cluster', () => logDirWith(temporaryDir(), ['keyed-0'])],
   ['a directory of ZooKeeper', () => join(FIXTURES, 'releases/1.1.1')],
-  ['a renamed copy of a partition', () => copyTo(join(temporaryFolder(), 'copy-0'), 'keyed-0')],
+  ['a renamed copy of a partition', () => copyTo(join(temporaryDir(), 'copy-0'), 'keyed-0')],
   [
     'a directory with a copied partition',
-    () => join(copyTo(join(temporaryFolder(), 'keyed-0'), 'keyed-0'), '..'),
+    () => join(copyTo(join(temporaryDir(), 'keyed-0'), 'keyed-0'), '..'),
   ],
 ])('a log directory is healthy beside %s', async (_, other) => {
   const { exitStatus, output } = await runCommand(Verify, [BROKER, other()])
@@ -98,7 +98,7 @@ it.each<[string, () => string]>([
 it.each(['kafka-logs', 'old disk/var/kafka', 'keyed-0/saved', 'broker-1'])(
   'a log directory at %s beside a copied partition is named as not checked',
   async (path) => {
-    const incident = temporaryFolder()
+    const incident = temporaryDir()
     copyTo(join(incident, 'keyed-0'), 'keyed-0')
     flip(nth(storedBatches(join(copyTo(join(incident, path)), '__cluster_metadata-0')), 3))
     const { findings } = await verify(incident)

@@ -32,7 +32,7 @@ const relative = (text: string): string =>
     .replace(/ in [\d.]+ \w+$/m, ' in a moment')
 
 describe('notes', () => {
-  const root = join(FIXTURES, 'broker-4.1.0')
+  const logDir = join(FIXTURES, 'broker-4.1.0')
   const printed = async (...argv: string[]): Promise<string> =>
     relative((await runCommand(Verify, argv, { columns: 80 })).output)
   // The time lies after any checkout, because a file from the future gets a note.
@@ -40,7 +40,7 @@ describe('notes', () => {
   afterEach(() => void vi.useRealTimers())
 
   it('of an intact log directory are told if they may call for action, and otherwise left out', async () => {
-    expect(await printed(root)).toMatchInlineSnapshot(`
+    expect(await printed(logDir)).toMatchInlineSnapshot(`
       "Note: if a broker were started here, its retention would delete all records of
             appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
             orders-gzip-0, orders-lz4-0 and 5 more after about 30 seconds: they are
@@ -55,7 +55,7 @@ describe('notes', () => {
   })
 
   it('that need no action leave only the totals and the verdict', async () => {
-    const dir = join(root, 'compacted-0')
+    const dir = join(logDir, 'compacted-0')
     expect(await printed(dir)).toMatch(/^1 partition, .* in a moment\nIntact\n$/)
     expect(await printed(dir, '--verbose')).toMatch(/\nIntact \(\d+ notes?\)\n$/)
   })
@@ -71,20 +71,20 @@ describe('notes', () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
     const names = ['one', 'two']
     for (const name of names)
-      cpSync(join(root, 'keyed-1'), join(dir, name, 'keyed-1'), { recursive: true })
+      cpSync(join(logDir, 'keyed-1'), join(dir, name, 'keyed-1'), { recursive: true })
     const { output } = await runCommand(Verify, [dir, '--min-severity', least])
     expect(output).toMatch(/one and .*two look like logs, but are left out; "kafkats verify /)
     expect(output).not.toContain('not checked')
   })
 
   it('of one kind are told once, with their number', async () => {
-    const root = copyFixture('releases/1.1.1')
-    writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n3\na 0 1\nb 0 1\nc 0 1\n')
-    expect((await printed(root)).replaceAll(/\s+/g, ' ')).toContain('(and 3 more of this kind).')
+    const logDir = copyFixture('releases/1.1.1')
+    writeFileSync(join(logDir, 'cleaner-offset-checkpoint'), '0\n3\na 0 1\nb 0 1\nc 0 1\n')
+    expect((await printed(logDir)).replaceAll(/\s+/g, ' ')).toContain('(and 3 more of this kind).')
   })
 
   it('are all listed with --verbose, with their hints', async () => {
-    const text = await printed(root, '--verbose')
+    const text = await printed(logDir, '--verbose')
     expect(text.match(/^ {2}info /gm)).toHaveLength(19)
     expect(text.match(/would delete all records/g)).toHaveLength(1)
     expect(text).toContain('log.initial.task.delay.ms')
@@ -93,7 +93,7 @@ describe('notes', () => {
   })
 
   it('are left out with --min-severity, which still tells what a broker would delete', async () => {
-    const text = await printed(root, '--min-severity', 'warning')
+    const text = await printed(logDir, '--min-severity', 'warning')
     expect(text).not.toMatch(/info |Note:|--verbose/)
     expect(text).toMatch(/would delete all records of\sappendtime-0/)
   })
@@ -109,9 +109,9 @@ describe('a warning that only follows from other damage', () => {
   it.each(['', '/orders-none-0/'])(
     'is listed only by --verbose and in JSON: ROOT%s',
     async (below) => {
-      const root = copyFixture('broker-4.1.0')
-      truncateSync(join(root, 'orders-none-0/00000000000000001800.log'), 9491)
-      const argv = [root + below, '--min-severity=warning']
+      const logDir = copyFixture('broker-4.1.0')
+      truncateSync(join(logDir, 'orders-none-0/00000000000000001800.log'), 9491)
+      const argv = [logDir + below, '--min-severity=warning']
       expect(await codesOf(...argv)).toEqual(['L1', 'P3', 'P4'])
       expect((await runCommand(Verify, argv)).stdout).toMatch(
         /also shows 11 warnings[^]*\(2 errors, 12 warnings\)/,
@@ -330,29 +330,29 @@ describe('verify', () => {
 
 describe('the directory of a deleted partition', () => {
   /** Kafka leaves it like this if it starts before it has removed the directory. */
-  function rootWithDeleted(): { root: string; dir: string } {
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, `old-0.${'0'.repeat(32)}-delete`)
+  function logDirWithDeleted(): { root: string; dir: string } {
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, `old-0.${'0'.repeat(32)}-delete`)
     cpSync(SOUND, dir, { recursive: true })
     for (const name of readdirSync(dir))
       if (/\.(snapshot|metadata)$/.test(name)) rmSync(join(dir, name))
     writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n0\n')
-    return { root, dir }
+    return { root: logDir, dir }
   }
 
   it('needs no repair of the files beside its log', async () => {
-    const { root, dir } = rootWithDeleted()
-    for (const argv of [[root], [dir]]) {
+    const { root: logDir, dir } = logDirWithDeleted()
+    for (const argv of [[logDir], [dir]]) {
       const { exitStatus, stdout } = await runCommand(Verify, [...argv, '--fail-on=warning'])
       expect([exitStatus, stdout]).toEqual([0, expect.stringMatching(/^Intact$/m)])
     }
   })
 
   it('is to be moved away if it stops a broker, or if a batch is damaged', async () => {
-    const { root, dir } = rootWithDeleted()
+    const { root: logDir, dir } = logDirWithDeleted()
     flip(nth(storedBatches(dir), 1))
     writeFileSync(join(dir, 'partition.metadata'), 'damaged')
-    const { exitStatus, stdout } = await runCommand(Verify, [root])
+    const { exitStatus, stdout } = await runCommand(Verify, [logDir])
     expect(exitStatus).toBe(3)
     for (const text of ['L4-crc-mismatch', 'P1-not-loaded', 'move its directory out'])
       expect(stdout).toContain(text)

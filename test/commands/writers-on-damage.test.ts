@@ -17,7 +17,7 @@ import {
   opened,
 } from '../operations/record-log/opened.ts'
 import { writeNumberedLog } from '../support/folders/numbered-log.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { runCommand } from '../support/run-command.ts'
 import { isDeepStrictEqual } from 'node:util'
 
@@ -75,9 +75,9 @@ const WRITERS: Record<string, Writer> = {
  * it for `verify`, and then `notes` it or `passes` it unseen. None `hides` it.
  */
 async function outcomeOf(write: Writer, dir: string) {
-  const before = folderState(dir)
+  const before = dirState(dir)
   const said = await write(dir)
-  const isSame = isDeepStrictEqual(folderState(dir), before)
+  const isSame = isDeepStrictEqual(dirState(dir), before)
   if (said === undefined) return isSame ? 'refuses' : 'fails'
   if (isSame || errorsOf(dir).length > 0) return /\blost|damage|crc/.test(said) ? 'notes' : 'passes'
   return readdirSync(dir).some((name) => name.startsWith('kafkats-cut-')) ? 'removes' : 'hides'

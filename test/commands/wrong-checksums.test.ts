@@ -13,8 +13,8 @@ import { startBroker } from '../../src/server/index.ts'
 import { atEndOfFile } from '../support/cleanup.ts'
 import { commandClasses } from '../support/command-classes.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { smallRoot } from '../support/folders/small-root.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { smallLogDir } from '../support/folders/small-root.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import {
   flip,
   logsOf,
@@ -31,8 +31,8 @@ import { runCommand, shellWords } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 
 const COMMANDS = await commandClasses()
-const INTACT = smallRoot()
-const top = temporaryFolder()
+const INTACT = smallLogDir()
+const top = temporaryDir()
 const { endpoint } = await startS3Server(top)
 
 /** It takes the place of the value of one record. Only the checksum reveals that. */
@@ -60,8 +60,8 @@ function once<T>(make: () => T): () => T {
 /** Each kind of source, made on first use. */
 function sourcesWith(offset: number) {
   const name = `data-${offset}`
-  const [root, dir] = [join(top, name), join(top, name, 'payments-0')]
-  cpSync(INTACT, root, { recursive: true })
+  const [logDir, dir] = [join(top, name), join(top, name, 'payments-0')]
+  cpSync(INTACT, logDir, { recursive: true })
   const { path } =
     storedBatches(dir).findLast((batch) => batch.offset <= offset) ?? expect.unreachable()
   const segment = readFileSync(path)
@@ -74,16 +74,16 @@ function sourcesWith(offset: number) {
     gzip: () => ({ words: '-', stdin: gzipSync(segment) }),
     tar: once(() => {
       execFileSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd: top })
-      return { words: `'${root}.tar.gz/payments-0'` }
+      return { words: `'${logDir}.tar.gz/payments-0'` }
     }),
     zip: once(() => {
-      writeFileSync(`${root}.zip`, zipOf(zipEntriesOf(root), 'deflated'))
-      return { words: `'${root}.zip/payments-0'` }
+      writeFileSync(`${logDir}.zip`, zipOf(zipEntriesOf(logDir), 'deflated'))
+      return { words: `'${logDir}.zip/payments-0'` }
     }),
     bucket: () => ({ words: `s3://${name}/payments-0 --s3-endpoint=${endpoint}` }),
     tiered,
     cluster: once(async () => {
-      const broker = await startBroker({ dir: root, port: 0, readOnly: true })
+      const broker = await startBroker({ dir: logDir, port: 0, readOnly: true })
       atEndOfFile(() => broker.close())
       return { words: `--bootstrap-server=127.0.0.1:${broker.address.port} --topic=payments` }
     }),
@@ -195,8 +195,11 @@ async function run(line: string, { words, stdin }: Source, out = '') {
 
 const at = (path: string): Source => ({ words: `'${path}'` })
 
-function partitionIn(root: string): string {
-  return join(root, readdirSync(root).find((name) => /^(payments|orders|stdin)/.test(name)) ?? '')
+function partitionIn(logDir: string): string {
+  return join(
+    logDir,
+    readdirSync(logDir).find((name) => /^(payments|orders|stdin)/.test(name)) ?? '',
+  )
 }
 
 function contentsOf(dir: string): string {
@@ -235,7 +238,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
   const sourceOf = (kind: string) => (kinds[kind] ?? expect.unreachable())()
 
   it.each(casesOf(place, LINES))('%s: %s', async (kind, line, status) => {
-    const out = temporaryFolder()
+    const out = temporaryDir()
     const { exitStatus, output, stdout } = await run(line, await sourceOf(kind), out)
     expect(output).toMatch(/crc|checksum|is damaged|does not pass verification/)
     expect(exitStatus, output).toBe(status)
@@ -245,7 +248,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
   // `adopt` takes a wrong last batch for a torn one, and says that it has removed it.
   if (place !== 'the last batch') {
     it.each(casesOf(place, PASSING))('%s: %s', async (kind, line) => {
-      const out = temporaryFolder()
+      const out = temporaryDir()
       const { exitStatus, output, stdoutBytes } = await run(line, await sourceOf(kind), out)
       expect(exitStatus, output).toBe(0)
       // `stream` hands the bytes to the kernel unread, and its receiver checks them.
@@ -263,7 +266,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
       for await (const { value } of records) expect(String(value)).not.toBe(ALTERED)
     }
     await expect(all(readRecords(dir))).rejects.toMatchObject(error)
-    const output = join(temporaryFolder(), 'out.ndjson')
+    const output = join(temporaryDir(), 'out.ndjson')
     await expect(exportRecords(dir, { output })).rejects.toMatchObject(error)
     await using log = await openLog(dir, { readOnly: true })
     await expect(all(log.read())).rejects.toMatchObject(error)
@@ -286,7 +289,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
   })
 
   it('recover --salvage leaves the batch out, and says so', async () => {
-    const out = temporaryFolder()
+    const out = temporaryDir()
     expect((await run('recover % --salvage=@', at(dir), out)).output).toContain('crc differs')
     expect(contentsOf(out)).toContain('v28')
     expect(contentsOf(out)).not.toContain(ALTERED)
@@ -302,7 +305,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
   })
 
   it('a mirror that copies a lost segment again', async () => {
-    const out = temporaryFolder()
+    const out = temporaryDir()
     const intact = await served({ dir: INTACT, readOnly: true })
     const line = 'mirror @ % --once --keep=0'
     await run(line, { words: `--bootstrap-server=${intact.bootstrapServers.join()}` }, out)
@@ -315,11 +318,11 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
 })
 
 it.each(INTERNAL)('%s, with a wrong checksum in %s', async (line, name) => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const fixture = join(FIXTURES, 'broker-4.1.0')
-  cpSync(fixture, root, { recursive: true, filter: (path) => !/\/[a-z][^/]*-\d$/.test(path) })
-  flip(nth(storedBatches(join(root, name)), 2), CRC_POSITION)
-  const { exitStatus, output } = await run(line, at(root))
+  cpSync(fixture, logDir, { recursive: true, filter: (path) => !/\/[a-z][^/]*-\d$/.test(path) })
+  flip(nth(storedBatches(join(logDir, name)), 2), CRC_POSITION)
+  const { exitStatus, output } = await run(line, at(logDir))
   expect(output).toContain('crc differs')
   expect(exitStatus).toBe(3)
 })

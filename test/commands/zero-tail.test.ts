@@ -11,13 +11,13 @@ import Transactions from '../../src/commands/transactions.ts'
 import { LATEST_TIMESTAMP, Log, MAX_TIMESTAMP } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
-const FOLDERS = ['payments-0', 'orders-none-0', 'disorder-0']
+const DIRS = ['payments-0', 'orders-none-0', 'disorder-0']
 
 /** Zeros after the last batch of the last segment, and in its indexes: a crash, or a file that was preallocated. */
-function withZeroTail(folder: string, logBytes: number, indexBytes: number): string {
-  const copy = copyFixture(`broker-4.1.0/${folder}`)
+function withZeroTail(dir: string, logBytes: number, indexBytes: number): string {
+  const copy = copyFixture(`broker-4.1.0/${dir}`)
   const last = readdirSync(copy)
     .filter((name) => name.endsWith('.log'))
     .sort()
@@ -36,9 +36,9 @@ function withZeroTail(folder: string, logBytes: number, indexBytes: number): str
 }
 
 /** An intact copy, outside of a log directory. */
-function sound(folder: string): string {
-  const copy = join(temporaryFolder(), folder)
-  cpSync(join(FIXTURES, 'broker-4.1.0', folder), copy, { recursive: true })
+function sound(dir: string): string {
+  const copy = join(temporaryDir(), dir)
+  cpSync(join(FIXTURES, 'broker-4.1.0', dir), copy, { recursive: true })
   return copy
 }
 
@@ -49,40 +49,37 @@ function comparable(json: string): string {
   return json.replace(/"(size|bytes)": ?\d+/g, '"$1"')
 }
 
-describe.each(FOLDERS)('%s with zeros at its end', (folder) => {
+describe.each(DIRS)('%s with zeros at its end', (dir) => {
   it.each(Object.entries(COMMANDS))('is to %s what it is without', async (_, command) => {
     for (const [logBytes, indexBytes] of [
       [700, 0],
       [10, 0],
       [3_000_000, 1000],
     ] as const) {
-      const zeros = await runCommand(command, [
-        withZeroTail(folder, logBytes, indexBytes),
-        '--json',
-      ])
-      const whole = await runCommand(command, [sound(folder), '--json'])
+      const zeros = await runCommand(command, [withZeroTail(dir, logBytes, indexBytes), '--json'])
+      const whole = await runCommand(command, [sound(dir), '--json'])
       expect(zeros).toMatchObject({ stderr: whole.stderr, exitStatus: 0 })
       expect(comparable(zeros.stdout)).toBe(comparable(whole.stdout))
     }
   })
 
   it('has its transactions listed, and the tail noted', async () => {
-    const zeros = await runCommand(Transactions, [withZeroTail(folder, 700, 0)])
-    const whole = await runCommand(Transactions, [sound(folder)])
+    const zeros = await runCommand(Transactions, [withZeroTail(dir, 700, 0)])
+    const whole = await runCommand(Transactions, [sound(dir)])
     expect(zeros.stdout).toBe(whole.stdout)
     expect(zeros.stderr).toContain('the last 700 bytes are zeros')
     expect(zeros.exitStatus).toBe(0)
   })
 
   it('is compared up to them', async () => {
-    const run = await runCommand(Diff, [withZeroTail(folder, 700, 0), sound(folder)])
+    const run = await runCommand(Diff, [withZeroTail(dir, 700, 0), sound(dir)])
     expect(run.stdout).toContain('They agree as far as they can be read')
     expect(run.stdout).toContain('the last 700 bytes are zeros')
     expect(run.exitStatus).toBe(3)
   })
 
   it('is mounted with the offsets and times it has without', () => {
-    const opened = [withZeroTail(folder, 3_000_000, 1000), sound(folder)].map((dir) =>
+    const opened = [withZeroTail(dir, 3_000_000, 1000), sound(dir)].map((dir) =>
       Log.open(dir, { readOnly: true, now: () => 0n }),
     )
     const [zeros, whole] = opened

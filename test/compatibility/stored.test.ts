@@ -33,15 +33,15 @@ import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { openLog } from '../../src/index.ts'
-import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
+import { readLeases, writeLease } from '../../src/internal-topics/placement/mirror-holds.ts'
 import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { parseUsers } from '../../src/server/security/users.ts'
 import { readConfirmedOffsets } from '../../src/storage/checkpoints/confirmed-offsets.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf, once } from '../support/mirrored.ts'
 import { skipUnlessTaken } from '../support/part.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
@@ -98,10 +98,10 @@ function moveLocksHere(dir: string): void {
 
 /** Unpacks the data of a release, and returns a function that gives the paths in it. */
 function unpacked(archive: string): (...path: string[]) => string {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(STORED, archive), '-C', folder])
-  moveLocksHere(join(folder, 'killed'))
-  return (...path) => join(folder, ...path)
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(STORED, archive), '-C', dir])
+  moveLocksHere(join(dir, 'killed'))
+  return (...path) => join(dir, ...path)
 }
 
 test.each(ARCHIVES)('the partitions in %s have their records and transactions', async (archive) => {
@@ -115,12 +115,12 @@ test.each(ARCHIVES)('the partitions in %s have their records and transactions', 
 test('a mirror of 0.6.0, which has no replicas, restores and continues', async () => {
   newStateDirectory()
   const at = unpacked('0.6.0.tar.gz')
-  const [root, dir] = [at('mirror'), at('stopped')]
+  const [logDir, dir] = [at('mirror'), at('stopped')]
   const orders = () =>
-    readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
+    readMirrorState(diskFileSystem, logDir)?.topics.find(({ topic }) => topic === 'orders')
   const restoredCount = async () => {
     const target = await newTarget()
-    expect((await target.restore(root)).exitStatus).toBe(0)
+    expect((await target.restore(logDir)).exitStatus).toBe(0)
     return (await target.values('orders')).length
   }
   const before = orders()
@@ -128,7 +128,7 @@ test('a mirror of 0.6.0, which has no replicas, restores and continues', async (
   expect(await restoredCount()).toBe(30)
   const source = await newTarget({ dir })
   await source.broker.seed('orders', [{ value: 'later' }])
-  await once(source.broker, root)
+  await once(source.broker, logDir)
   expect(orders()).toMatchObject({
     startTimestamp: before?.startTimestamp,
     replicationFactor: 1,
@@ -176,12 +176,12 @@ describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
     async (command, tornBytes) => {
       const dir = at('repaired', `${command}-0`)
       for (const flags of [[], ['--config', 'segment.ms=1']]) {
-        const written = join(temporaryFolder(), `${command}-0`)
+        const written = join(temporaryDir(), `${command}-0`)
         cpSync(dir, written, { recursive: true })
         await stdoutOf(Append, [written, ...flags, ...NOW], { stdin: 'new\n' })
-        const before = folderBytes(written)
+        const before = dirBytes(written)
         const refused = await runCommand(Restore, [backupIn(written)])
-        expect([refused.exitStatus, folderBytes(written)]).toEqual([1, before])
+        expect([refused.exitStatus, dirBytes(written)]).toEqual([1, before])
         expect(refused.stderr).toContain('was written to after')
       }
       await stdoutOf(Restore, [backupIn(dir)])
@@ -204,15 +204,15 @@ describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
 
   test.skipIf(BEFORE_JOURNAL.includes(archive))('a mirror waits for its restore', async () => {
     newStateDirectory(at('state'))
-    const root = at('held')
+    const logDir = at('held')
     // A hold that is as old as the archive has lapsed.
-    for (const hold of readHolds(root).holds)
-      writeHold({ ...hold, owner: { ...hold.owner, pid: DEAD_PID } })
+    for (const hold of readLeases(logDir).leases)
+      writeLease({ ...hold, owner: { ...hold.owner, pid: DEAD_PID } })
     const target = await newTarget({ dir: at('purged') })
-    await expect(once(target.broker, root)).rejects.toThrow('until the restore has finished')
-    await target.restore(root)
-    await once(target.broker, root)
-    expect(await read(root, '--topic', 't')).toMatchObject([
+    await expect(once(target.broker, logDir)).rejects.toThrow('until the restore has finished')
+    await target.restore(logDir)
+    await once(target.broker, logDir)
+    expect(await read(logDir, '--topic', 't')).toMatchObject([
       { offset: 2, value: 'a' },
       { offset: 3, value: 'b' },
     ])
@@ -438,12 +438,11 @@ describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
 test.each(['ndjson', 'csv'])(
   'an unfinished %s export of the first release keeps its order of partitions',
   async (format) => {
-    const folder = temporaryFolder()
+    const dir = temporaryDir()
     const names = ['a-0', 'a-10', 'a-2']
-    for (const name of names)
-      await stdoutOf(Append, [join(folder, 'data', name)], { stdin: 'x\ny\n' })
-    const file = join(folder, `all.${format}`)
-    await stdoutOf(Export, [join(folder, 'data'), '--output', file])
+    for (const name of names) await stdoutOf(Append, [join(dir, 'data', name)], { stdin: 'x\ny\n' })
+    const file = join(dir, `all.${format}`)
+    await stdoutOf(Export, [join(dir, 'data'), '--output', file])
     const lines = readFileSync(file, 'utf8')
       .replace('topic,partition', 'partition')
       .replaceAll(/^a,(\d+)/gm, 'a-$1')
@@ -453,7 +452,7 @@ test.each(['ndjson', 'csv'])(
     const whole = [...header, ...lines.toSorted()].join('')
     writeFileSync(file, whole.slice(0, whole.lastIndexOf('a-10') + 6))
     renameSync(file, `${file}.partial`)
-    await stdoutOf(Export, [join(folder, 'data'), '--output', file, '--resume'])
+    await stdoutOf(Export, [join(dir, 'data'), '--output', file, '--resume'])
     expect(readFileSync(file, 'utf8')).toBe(whole)
   },
 )

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, test, vi } from 'vitest'
 import { parserWords } from '../../src/cli/flags/typed-words.ts'
-import { blocksOf, exampleFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { blocksOf, exampleDir, ROOT, shownCommands } from '../support/shown-commands.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { BIN } from '../support/run-bin.ts'
 
 /** Blocks of docs that `pages.test.ts` does not run: they are run here, or at least read as the command line reads them. */
@@ -92,7 +92,7 @@ describe('docs/serve.md', () => {
 
   it('shows what a start on a new directory says', async () => {
     const [first] = shown
-    const said = await served(first?.command ?? '', join(temporaryFolder(), 'shop'))
+    const said = await served(first?.command ?? '', join(temporaryDir(), 'shop'))
     expect(withoutChance(said)).toBe(withoutChance(first?.output ?? ''))
   })
 
@@ -104,11 +104,11 @@ describe('docs/serve.md', () => {
 })
 
 it('docs/test-broker.md: the module starts one broker for all test files, and stops it', async () => {
-  const folder = temporaryFolder()
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'dir')
+  const dir = temporaryDir()
+  symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'), 'dir')
   const shown = blocksOf('docs/test-broker.md').find(({ text }) => text.includes('export default'))
   const contents = shown?.text.replace('kafkats/server', './src/server/index.ts') ?? ''
-  const outfile = join(folder, 'setup.mjs')
+  const outfile = join(dir, 'setup.mjs')
   const stdin = { contents, resolveDir: ROOT, loader: 'ts' } as const
   await build({
     stdin,
@@ -135,11 +135,11 @@ it('docs/test-broker.md: the command with a cluster around it runs the tests', a
   const lines = blocksOf('docs/test-broker.md').map(({ text }) => text.trim())
   const line = lines.find((text) => text.startsWith('kafkats serve'))
   expect(line).toMatch(/^kafkats serve .* -- npm test$/)
-  const folder = exampleFolder()
-  const work = join(folder.folder, 'work')
+  const dir = exampleDir()
+  const work = join(dir.folder, 'work')
   mkdirSync(work)
   const script = 'echo "$KAFKA_BROKERS" | grep -q ^127.0.0.1: && exit 7'
   writeFileSync(join(work, 'package.json'), JSON.stringify({ scripts: { test: script } }))
-  await folder.run(`cd work && export TMPDIR="$PWD" && ${line}`)
-  expect(folder.exitStatus).toBe(7)
+  await dir.run(`cd work && export TMPDIR="$PWD" && ${line}`)
+  expect(dir.exitStatus).toBe(7)
 })

@@ -5,14 +5,14 @@ import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-r
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const PAGE = new URL('../../docs/broker.md', import.meta.url)
 const TABLE = /(?<=<!-- apis:begin -->\n)[\s\S]*?(?=<!-- apis:end -->)/
 
 /** With WRITE_DOCS=1 the page is written instead of compared. */
 it('the page lists the apis that a broker answers with', async () => {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0 })
   const client = await RawClient.connect(broker.address.port)
   const { apiKeys } = await client.call(
     { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE },

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 import { shownCommands } from '../support/shown-commands.ts'
 import { BIN } from '../support/run-bin.ts'
@@ -17,7 +17,7 @@ test('a broker joins a cluster as the page shows, and leaves it', async () => {
     .replace('127.0.0.1:9094', '127.0.0.1:0')
     .replace('127.0.0.1:9093', `${host}:${port}`)
     .split(' ')
-    .map((word) => word.replace('/srv', temporaryFolder()))
+    .map((word) => word.replace('/srv', temporaryDir()))
   const child = spawn(process.execPath, [BIN, ...argv])
   let said = ''
   child.stderr.on('data', (text) => (said += String(text)))

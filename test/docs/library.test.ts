@@ -6,13 +6,13 @@ import { run as send } from '../../docs/examples/transfer.ts'
 import * as engine from '../../src/index.ts'
 import * as operations from '../../src/operations/index.ts'
 import * as server from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { ROOT } from '../support/shown-commands.ts'
 
 test('the example of docs/reference/library.md runs as it stands', () => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const lines: string[] = []
-  run(folder, (line) => lines.push(line))
+  run(dir, (line) => lines.push(line))
   expect(lines).toEqual([
     'appended offsets 0 to 2',
     '1 bob: 1 pear',
@@ -21,13 +21,13 @@ test('the example of docs/reference/library.md runs as it stands', () => {
     'KAFKATS_OFFSET_OUT_OF_RANGE OFFSET_OUT_OF_RANGE',
   ])
   lines.length = 0
-  run(folder, (line) => lines.push(line))
+  run(dir, (line) => lines.push(line))
   expect(lines[0]).toBe('appended offsets 3 to 5')
 })
 
 test('the example that sends what a fetch found runs as it stands', async () => {
   const lines: string[] = []
-  await send(temporaryFolder(), (line) => lines.push(line))
+  await send(temporaryDir(), (line) => lines.push(line))
   expect(lines).toEqual([
     '4 bytes of head before 144 of batches',
     '1 two',

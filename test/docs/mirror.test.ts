@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { served } from '../support/server/served.ts'
-import { difference, PageFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
+import { difference, PageDir, ROOT, shownCommands } from '../support/shown-commands.ts'
 
 const PAGE = 'docs/mirror.md'
 const EXAMPLE = /(kafka|new)\.example:9092/
@@ -11,13 +11,13 @@ const EXAMPLE = /(kafka|new)\.example:9092/
 it('every command prints what the page shows', async () => {
   const broker = await served({ dir: join(ROOT, 'fixtures/broker-4.1.0'), readOnly: true })
   const target = await served()
-  const folder = new PageFolder()
+  const dir = new PageDir()
   let text = readFileSync(join(ROOT, PAGE), 'utf8')
   for (const { command, output, source } of shownCommands(PAGE)) {
     const [example = '', name] = EXAMPLE.exec(command) ?? []
     const address = (name === 'new' ? target : broker).bootstrapServers.join()
-    const printed = (await folder.run(command.replace(EXAMPLE, address))).replace(address, example)
-    expect(folder.exitStatus, command).toBe(0)
+    const printed = (await dir.run(command.replace(EXAMPLE, address))).replace(address, example)
+    expect(dir.exitStatus, command).toBe(0)
     const problem = difference(output, printed)
     const writes = process.env['WRITE_DOCS'] === '1' && !output.includes('…')
     if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()

@@ -9,14 +9,14 @@ import {
   blocksOf,
   commandNames,
   difference,
-  exampleFolder,
-  PageFolder,
+  exampleDir,
+  PageDir,
   ROOT,
   shownCommands,
 } from '../support/shown-commands.ts'
 import { bundledScripts } from '../support/folders/bundled-script.ts'
 import { BIN } from '../support/run-bin.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const WITH_EXAMPLE_DATA = [
@@ -87,18 +87,17 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   needLinux()
   const commands = shownCommands(page)
   expect(commands.length).toBeGreaterThan(0)
-  const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
+  const dir = WITH_EXAMPLE_DATA.includes(page) ? exampleDir() : new PageDir()
   if (page === 'docs/library.md')
     for (const name of ['ledger', 'withdraw', 'outbox'])
-      symlinkSync(await bundled(`docs/examples/${name}.ts`), join(folder.folder, `${name}.mjs`))
+      symlinkSync(await bundled(`docs/examples/${name}.ts`), join(dir.folder, `${name}.mjs`))
   let text = textOf(page)
   for (const { command, output, source } of commands) {
-    const printed = await folder.run(command)
+    const printed = await dir.run(command)
     const problem = difference(withoutChance(command, output), withoutChance(command, printed))
-    if (page === 'README.md' || page === 'docs/export.md')
-      expect(folder.exitStatus, command).toBe(0)
+    if (page === 'README.md' || page === 'docs/export.md') expect(dir.exitStatus, command).toBe(0)
     if (page === 'docs/repair.md') {
-      expect(FINDS_DAMAGE.test(command) ? [0, 3] : [0], command).toContain(folder.exitStatus)
+      expect(FINDS_DAMAGE.test(command) ? [0, 3] : [0], command).toContain(dir.exitStatus)
     }
     if (page === 'README.md' || page === 'docs/tutorial.md') {
       expect.soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80)).toEqual([])
@@ -114,11 +113,11 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   if (WRITES) writeFileSync(join(ROOT, page), text)
   if (page === 'docs/library.md') {
     const follow = await bundled('docs/examples/follow.ts')
-    expect(await folder.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
+    expect(await dir.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
   }
   if (WITH_EXAMPLE_DATA.includes(page)) {
     // A reader goes on to the next page, whose outputs need the example data unchanged.
-    expect(await folder.run('kafkats diff data backup')).toBe('18 partitions are the same.')
+    expect(await dir.run('kafkats diff data backup')).toBe('18 partitions are the same.')
   }
 })
 
@@ -191,7 +190,7 @@ test.each([
 // Above 1,024 lines, readline pauses its input, and resumes it even after it was closed.
 it.each([0, 1100])('the outbox stops cleanly on SIGTERM with %d jobs waiting', async (waiting) => {
   needLinux()
-  const [outfile, cwd] = [await bundled('docs/examples/outbox.ts'), temporaryFolder()]
+  const [outfile, cwd] = [await bundled('docs/examples/outbox.ts'), temporaryDir()]
   const jobs = Array.from({ length: 1 + waiting }, (_, n) => `${n}\n`)
   const child = spawn(process.execPath, [outfile], { cwd })
   child.stdout.once('data', () => child.kill('SIGTERM'))
@@ -208,7 +207,7 @@ it.each([0, 1100])('the outbox stops cleanly on SIGTERM with %d jobs waiting', a
 it.each(['backup.ts', 'cursor.ts'])('docs/examples/%s reads a key from a backup', async (name) => {
   needLinux()
   const outfile = await bundled(`docs/examples/${name}`)
-  const cwd = exampleFolder('backup').folder
+  const cwd = exampleDir('backup').folder
   const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
     cwd,
     encoding: 'utf8',
@@ -225,7 +224,7 @@ it('the picture shows what the commands print now', async () => {
 
 it('the README sets up the command and its data, and a second time overwrites nothing', async () => {
   needLinux()
-  const clone = new PageFolder()
+  const clone = new PageDir()
   for (const name of ['bin', 'node_modules', 'package.json', 'scripts'])
     symlinkSync(join(ROOT, name), join(clone.folder, name))
   const lines = `${SETUP}echo mine | kafkats append data/orders-0\n${SETUP}kafkats read data/orders-0 --last 1`
@@ -255,7 +254,7 @@ it('the README lists the guide in the order of the index', () => {
 it('the index names every page', () => {
   const index = textOf('docs/README.md')
   const pages = ['', 'reference/']
-    .flatMap((folder) => readdirSync(join(ROOT, 'docs', folder)).map((name) => folder + name))
+    .flatMap((dir) => readdirSync(join(ROOT, 'docs', dir)).map((name) => dir + name))
     .filter((name) => name.endsWith('.md') && name !== 'README.md')
   expect(pages.filter((name) => !index.includes(`(${name})`))).toEqual([])
 })

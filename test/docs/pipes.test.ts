@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 import { part } from '../support/part.ts'
 import { BIN } from '../support/run-bin.ts'
-import { blocksOf, exampleFolder } from '../support/shown-commands.ts'
+import { blocksOf, exampleDir } from '../support/shown-commands.ts'
 
 test('the pipes of the cookbook give what the files give', async () => {
   needLinux()
@@ -14,18 +14,18 @@ test('the pipes of the cookbook give what the files give', async () => {
   const [, cat = '', tar = ''] = (block?.text ?? '')
     .replaceAll('/var/lib/kafka/', '')
     .split('kubectl exec kafka-0 -- ')
-  const folder = exampleFolder('data')
-  expect(await folder.run(cat)).toBe(
-    await folder
+  const dir = exampleDir('data')
+  expect(await dir.run(cat)).toBe(
+    await dir
       .run('kafkats read data/orders-0/450 --last 1')
       .then(
         (record) => `Note: /dev/stdin gets its base offset 450 from its first batch\n${record}`,
       ),
   )
-  expect(await folder.run(tar)).toMatch(
+  expect(await dir.run(tar)).toMatch(
     /^1 partition, 5 segments, 80 batches, 2,000 records.*\nIntact$/,
   )
-  expect(folder.exitStatus).toBe(0)
+  expect(dir.exitStatus).toBe(0)
 })
 
 const PIPES: readonly (readonly [line: string, output: RegExp, status: number])[] = [
@@ -44,14 +44,14 @@ const PIPES: readonly (readonly [line: string, output: RegExp, status: number])[
 
 test.each(part(PIPES, 3))('%s', async (line, output, status) => {
   needLinux()
-  const folder = exampleFolder('data')
-  expect(await folder.run(line)).toMatch(output)
-  expect(folder.exitStatus).toBe(status)
+  const dir = exampleDir('data')
+  expect(await dir.run(line)).toMatch(output)
+  expect(dir.exitStatus).toBe(status)
 })
 
 test('a signal ends the wait for a stream, and leaves no file', async () => {
   needLinux()
-  const TMPDIR = temporaryFolder()
+  const TMPDIR = temporaryDir()
   const child = spawn(process.execPath, [BIN, 'verify', '-'], { env: { ...process.env, TMPDIR } })
   // No pipe holds so much, so the command has begun to store it when the write is done.
   await new Promise((resolve) => child.stdin.write(Buffer.alloc(4 * 1024 * 1024, 1), resolve))

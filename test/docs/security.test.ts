@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
+import { lookingLines, lookingLogDirLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { runLine } from '../support/readers.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
@@ -99,13 +99,13 @@ it('each sentence has a test', () => {
 
 it('no command that looks at a log changes a file', async () => {
   const root = copyFixture('broker-4.1.0')
-  const before = folderState(dirname(root))
+  const before = dirState(dirname(root))
   const lines = [
     ...lookingLines(join(root, 'keyed-0'), join(root, 'keyed-1')),
-    ...lookingRootLines(root),
+    ...lookingLogDirLines(root),
   ]
   for (const words of lines) await runLine(words.map(shellQuoted).join(' '))
-  expect(folderState(dirname(root))).toEqual(before)
+  expect(dirState(dirname(root))).toEqual(before)
 })
 
 it.each([
@@ -118,12 +118,12 @@ it.each([
   'recover DIR',
 ])('%s changes nothing but its partition and the files of the log directory', async (line) => {
   const root = copyFixture('broker-4.1.0')
-  const before = folderState(dirname(root))
+  const before = dirState(dirname(root))
   const { exitStatus, output } = await runLine(
     line.replace('DIR', shellQuoted(join(root, 'orders-none-0'))),
   )
   expect(exitStatus, output).toBe(0)
-  const after = folderState(dirname(root))
+  const after = dirState(dirname(root))
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
     (name) => before.get(name) !== after.get(name),
   )
@@ -132,7 +132,7 @@ it.each([
 })
 
 it('a template prints raw bytes', async () => {
-  const [dir, value] = [join(temporaryFolder(), 't-0'), '\u001b[31m\u0007']
+  const [dir, value] = [join(temporaryDir(), 't-0'), '\u001b[31m\u0007']
   await runCommand(Append, [dir, '--value', value])
   expect((await runCommand(Read, [dir, '--template', '%s'])).stdout).toBe(value)
 })

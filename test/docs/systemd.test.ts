@@ -2,13 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { ROOT } from '../support/shown-commands.ts'
 
 it("the unit's wait for the ready file ends when the broker has ended", () => {
   const page = readFileSync(join(ROOT, 'docs/serve.md'), 'utf8')
   const [, script = ''] = /^ExecStartPost=\/bin\/sh -c '(.*)'$/m.exec(page) ?? []
-  const cwd = temporaryFolder()
+  const cwd = temporaryDir()
   const wait = (pid: number): number | null =>
     spawnSync('sh', ['-c', script.replace('/run/kafkats/', '')], {
       cwd,

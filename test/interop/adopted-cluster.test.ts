@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { played, SCRIPTS } from '../support/cluster-histories/scripts.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { kafkaOf, senderOf } from '../support/kafka/test-cluster.ts'
@@ -17,10 +17,10 @@ test('Kafka serves and continues what adopt makes of a cluster with a longer sta
       for (const partition of [1, 2]) await history.send(2, { partition })
     },
   })
-  const root = join(temporaryFolder(), 'data')
-  await succeeds(Adopt, cluster.dir, '--into', root, '--release-version=4.0')
+  const logDir = join(temporaryDir(), 'data')
+  await succeeds(Adopt, cluster.dir, '--into', logDir, '--release-version=4.0')
   const settings = ['group.initial.rebalance.delay.ms=0']
-  const kafka = await KafkaBroker.over(temporaryFolder(), root, undefined, { settings })
+  const kafka = await KafkaBroker.over(temporaryDir(), logDir, undefined, { settings })
   const clients = await KafkaOracle.start('GroupClients')
   atEndOfTest(async () => {
     await clients.close()

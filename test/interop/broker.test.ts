@@ -7,7 +7,7 @@ import { PartitionWriter } from '../../src/storage/writer/partition-writer.ts'
 import { Log } from '../../src/storage/index.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { int64, KafkaOracle, type OracleAnswer } from '../support/kafka/oracle.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** A record in the form that the Java consumer and kafkats share. */
 interface Seen {
@@ -113,7 +113,7 @@ async function compareAll(): Promise<void> {
 }
 
 beforeAll(async () => {
-  broker = await KafkaBroker.format(temporaryFolder())
+  broker = await KafkaBroker.format(temporaryDir())
   clients = await KafkaOracle.start('KafkaClients')
 }, 180_000)
 

@@ -19,7 +19,7 @@ import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/alter-user-scram-credentials-request.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/alter-user-scram-credentials-response.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { freePort } from '../support/kafka/free-port.ts'
 import { javaOptions } from '../support/kafka/node.ts'
@@ -35,12 +35,9 @@ skipProxyOnLoopback()
 
 const SECURITY = 'org.apache.kafka.common.security'
 const OAUTH = `${SECURITY}.oauthbearer.OAuthBearer`
-const folder = temporaryFolder()
+const dir = temporaryDir()
 const { server: endpoint } = tokenEndpoint('app', 's3cret')
-const [own, client] = [
-  makeCertificate(temporaryFolder()),
-  makeCertificate(temporaryFolder(), 'rsa'),
-]
+const [own, client] = [makeCertificate(temporaryDir()), makeCertificate(temporaryDir(), 'rsa')]
 const ports = { PLAINTEXT: 0, MUTUAL: 0, SCRAM: 0, OAUTH: 0, CONTROLLER: 0 }
 type Listener = keyof typeof ports
 let kafka: KafkaBroker
@@ -48,14 +45,14 @@ let issuer: string
 
 function store(name: string, { certFile, keyFile }: typeof own): string {
   const argv = ['-in', certFile, '-inkey', keyFile, '-passout', 'pass:changeit']
-  execFileSync('openssl', ['pkcs12', '-export', ...argv, '-out', join(folder, name)])
-  return join(folder, name)
+  execFileSync('openssl', ['pkcs12', '-export', ...argv, '-out', join(dir, name)])
+  return join(dir, name)
 }
 
 const keytool = (name: string, ...argv: string[]): Buffer =>
   execFileSync(
     'keytool',
-    [...argv, '-keystore', join(folder, name), '-storetype', 'JKS', '-storepass', 'changeit'],
+    [...argv, '-keystore', join(dir, name), '-storetype', 'JKS', '-storepass', 'changeit'],
     { stdio: 'pipe' },
   )
 
@@ -67,7 +64,7 @@ function makeJks(algorithm: string): Buffer {
 }
 
 const truststore = (): string[] => [
-  `ssl.truststore.location=${join(folder, 'trust.p12')}`,
+  `ssl.truststore.location=${join(dir, 'trust.p12')}`,
   'ssl.truststore.password=changeit',
 ]
 const scram = (user: string): string[] => [
@@ -102,18 +99,18 @@ beforeAll(async () => {
     '-file',
     own.certFile,
     '-keystore',
-    join(folder, 'trust.p12'),
+    join(dir, 'trust.p12'),
     '-storepass',
     'changeit',
   ]
   execFileSync('keytool', ['-importcert', '-noprompt', ...trusted], { stdio: 'ignore' })
   keytool('trust.jks', '-importcert', '-noprompt', '-file', own.certFile)
-  const clients = join(folder, 'clients.pem')
+  const clients = join(dir, 'clients.pem')
   writeFileSync(clients, [client.cert, makeJks('RSA'), makeJks('EC')].join(''))
   for (const name of Object.keys(ports) as Listener[]) ports[name] = await freePort()
   const listeners = Object.entries(ports).map(([name, port]) => `${name}://127.0.0.1:${port}`)
   const ofOauth = 'listener.name.oauth.oauthbearer'
-  kafka = await KafkaBroker.format(folder, {
+  kafka = await KafkaBroker.format(dir, {
     port: ports.PLAINTEXT,
     settings: [
       `listeners=${listeners.join()}`,
@@ -159,7 +156,7 @@ afterAll(async () => {
 
 let files = 0
 function flags(listener: Listener, lines: readonly string[], topic = 'orders'): string[] {
-  const file = join(folder, `client-${files++}.properties`)
+  const file = join(dir, `client-${files++}.properties`)
   writeFileSync(file, `${lines.join('\n')}\n`)
   return [
     '--bootstrap-server',
@@ -189,8 +186,8 @@ test.each(['MUTUAL', 'SCRAM', 'OAUTH'] as const)(
 test.each(['RSA', 'EC'])('logs in with an %s key that keytool has made in JKS', async (name) => {
   const lines = [
     'security.protocol=SSL',
-    `ssl.truststore.location=${join(folder, 'trust.jks')}`,
-    `ssl.keystore.location=${join(folder, `${name}.jks`)}`,
+    `ssl.truststore.location=${join(dir, 'trust.jks')}`,
+    `ssl.keystore.location=${join(dir, `${name}.jks`)}`,
     'ssl.keystore.password=changeit',
     'ssl.key.password=other-password',
   ]
@@ -200,7 +197,7 @@ test.each(['RSA', 'EC'])('logs in with an %s key that keytool has made in JKS', 
 })
 
 test('finds the key of a keystore that Kafka trusts', async () => {
-  const keys = join(folder, 'two.pem')
+  const keys = join(dir, 'two.pem')
   writeFileSync(keys, [own.key, own.cert, client.key, client.cert].join(''))
   const argv = flags('MUTUAL', [...FILES.MUTUAL(), `ssl.keystore.location=${keys}`], 'keys')
   expect(await runCommand(Append, argv, { stdin: 'a\n' })).toMatchObject({ exitStatus: 0 })
@@ -238,7 +235,7 @@ test.each([
   const argv = flags(listener, lines())
   for (const run of [
     await runCommand(Read, argv),
-    await runCommand(Mirror, [temporaryFolder(), ...argv, '--keep=0']),
+    await runCommand(Mirror, [temporaryDir(), ...argv, '--keep=0']),
   ]) {
     expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining(talk)])
   }

@@ -6,14 +6,14 @@ import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** `append` and `read` against a real Kafka: their output matches the contents of its directories. */
 let broker: KafkaBroker
 let clients: KafkaOracle
 
 beforeAll(async () => {
-  broker = await KafkaBroker.format(temporaryFolder())
+  broker = await KafkaBroker.format(temporaryDir())
   clients = await KafkaOracle.start('KafkaClients')
   await broker.start()
 }, 180_000)

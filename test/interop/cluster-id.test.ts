@@ -3,7 +3,7 @@ import Append from '../../src/commands/append.ts'
 import Groups from '../../src/commands/groups.ts'
 import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { freePort } from '../support/kafka/free-port.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -11,7 +11,7 @@ import { tcpProxy } from '../support/server/tcp-proxy.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 async function started(options: Parameters<typeof KafkaBroker.format>[1]): Promise<string> {
-  const broker = await KafkaBroker.format(temporaryFolder(), options)
+  const broker = await KafkaBroker.format(temporaryDir(), options)
   onTestFinished(() => broker.kill())
   await broker.start()
   return broker.bootstrap
@@ -31,7 +31,7 @@ test('a Kafka whose address another Kafka advertises is only asked who it is', a
     [Append, '--value=new'],
     [Read],
     [Groups, '--group=g', '--reset-offsets', '--to-offset=0', '--execute'],
-    [Mirror, temporaryFolder(), '--once', '--keep=0'],
+    [Mirror, temporaryDir(), '--once', '--keep=0'],
   ] as const) {
     const run = await runCommand(command, [...argv, '-b', wanted, '--topic=orders'])
     expect([run.exitStatus, run.stderr.replaceAll(/\s+/g, ' ')], command.name).toEqual([

@@ -2,7 +2,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -10,7 +10,7 @@ const DAY_MS = 86_400_000
 const TOPIC_RESOURCE = 2
 
 async function started(...settings: string[]) {
-  const broker = await KafkaBroker.format(temporaryFolder(), { settings })
+  const broker = await KafkaBroker.format(temporaryDir(), { settings })
   onTestFinished(() => broker.kill())
   await broker.start()
   const admin = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING }).admin()

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { skipProxyOnLoopback } from '../support/loopback.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -34,8 +34,8 @@ test.each([
       (await lines(dir, '--encoding', 'base64')).map(
         (line) => (JSON.parse(line) as { value: string }).value,
       )
-    const from = join(temporaryFolder(), 'orders-0')
-    const to = join(temporaryFolder(), 'orders-0')
+    const from = join(temporaryDir(), 'orders-0')
+    const to = join(temporaryDir(), 'orders-0')
     await runCommand(Append, [from, '--input', 'ndjson'], {
       stdin: await run('write.py', '--valid-names'),
     })

@@ -33,38 +33,38 @@ const CHANGE = new RegExp(
 const LOCK = /flock\(|F_(OFD_)?SETLKW?\b/
 
 /** The broker changes the files too, so only the system calls show what a command has done. */
-async function traced(folder: string, line: string, number: number) {
-  const trace = join(folder, `trace-${number}`)
+async function traced(dir: string, line: string, number: number) {
+  const trace = join(dir, `trace-${number}`)
   const calls = `trace=open,openat,fcntl,flock,${CHANGING_CALLS}`
   const command = [process.execPath, BIN, ...line.split(' '), '--dry-run']
   const result: { code?: number; stdout: string; stderr: string } = await promisify(execFile)(
     'strace',
     ['-f', '-y', '--seccomp-bpf', '-e', calls, '-o', trace, ...command],
-    { cwd: folder, env: { ...process.env, NO_COLOR: '1', OCLIF_COLUMNS: '10000' } },
+    { cwd: dir, env: { ...process.env, NO_COLOR: '1', OCLIF_COLUMNS: '10000' } },
   ).catch((error: unknown) => error as typeof result)
   // With -y, a call with a relative path names the working directory.
   const own = readFileSync(trace, 'utf8')
     .split('\n')
-    .filter((call) => call.includes(`${folder}/`) || /"(data|saved)\b/.test(call))
+    .filter((call) => call.includes(`${dir}/`) || /"(data|saved)\b/.test(call))
   return { status: result.code ?? 0, output: result.stdout + result.stderr, calls: own }
 }
 
 test(`each dry run only reads, and finds no damage, ${ROUNDS} times beside Kafka`, async () => {
   needLinux()
-  const { folder, bootstrap } = await busyKafka()
+  const { folder: dir, bootstrap } = await busyKafka()
   const admin = await adminOf(bootstrap)
   await admin.setOffsets({
     groupId: 'readers',
     topic: 'kept',
     partitions: [{ partition: 0, offset: '1' }],
   })
-  writeFileSync(join(folder, 'rows.csv'), 'key,value\na,1\nb,2\nc,3\n')
+  writeFileSync(join(dir, 'rows.csv'), 'key,value\na,1\nb,2\nc,3\n')
   const due = Array.from({ length: ROUNDS }, () => LINES)
     .flat()
     .entries()
   const runDue = async (): Promise<void> => {
     for (const [number, line] of due) {
-      const { status, output, calls } = await traced(folder, line, number)
+      const { status, output, calls } = await traced(dir, line, number)
       expect.soft(status, `${line}: ${output}`).toBe(0)
       expect.soft(output, line).not.toMatch(DAMAGE)
       // A salvage changes nothing in the log directory, so its real run works there too.

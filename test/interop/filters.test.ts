@@ -10,12 +10,12 @@ import { readRecords } from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { Log } from '../../src/storage/log/log.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** `--where` and `--latest-per-key` beside DuckDB, which gets the generated records directly. */
 
-const folder = fileURLToPath(new URL('.', import.meta.url))
+const directory = fileURLToPath(new URL('.', import.meta.url))
 const quoted = (text: string | null): string =>
   text === null ? 'NULL' : `'${text.replaceAll("'", "''")}'`
 
@@ -138,9 +138,9 @@ function conditionOf(ignoreCase: boolean): fc.Arbitrary<Condition> {
 }
 
 /** Writes twenty partitions, each of its own topic because they share keys, and returns the statement that creates a table of the same records. */
-async function writeLogs(root: string): Promise<string> {
+async function writeLogs(logDir: string): Promise<string> {
   const rows = (await fc.sample(batches, { numRuns: 20 })).flatMap((all, partition) => {
-    const log = Log.open(join(root, `t${100 + partition}-${partition}`), { now: () => 2000n })
+    const log = Log.open(join(logDir, `t${100 + partition}-${partition}`), { now: () => 2000n })
     for (const { compressionType, records } of all) {
       const builder = new BatchBuilder({ compressionType })
       const bytes = (it: string | null): Buffer | null => (it === null ? null : Buffer.from(it))
@@ -163,9 +163,9 @@ async function writeLogs(root: string): Promise<string> {
 
 function duckDb(statements: readonly (string | string[])[]): string[][] {
   const setup = [
-    join(folder, 'clients/setup-python.sh'),
+    join(directory, 'clients/setup-python.sh'),
     '',
-    join(folder, 'tables/requirements.txt'),
+    join(directory, 'tables/requirements.txt'),
   ]
   const python = execFileSync('bash', setup, { encoding: 'utf8' }).trim()
   const options = {
@@ -173,11 +173,13 @@ function duckDb(statements: readonly (string | string[])[]): string[][] {
     encoding: 'utf8',
     maxBuffer: Infinity,
   } as const
-  return JSON.parse(execFileSync(python, [join(folder, 'tables/query.py')], options)) as string[][]
+  return JSON.parse(
+    execFileSync(python, [join(directory, 'tables/query.py')], options),
+  ) as string[][]
 }
 
 test('200 conditions select the same records of 20 logs, and of their latest records', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const latest = (until: number): string =>
     `(FROM records WHERE k IS NOT NULL AND t < ${until} QUALIFY row_number() OVER (PARTITION BY p, k ORDER BY o DESC) = 1)`
   const tables = [
@@ -200,7 +202,7 @@ test('200 conditions select the same records of 20 logs, and of their latest rec
     ),
   ]
   const [, ...expected] = duckDb([
-    await writeLogs(root),
+    await writeLogs(logDir),
     ...searches.map(
       ({ from, where }) =>
         `SELECT concat(p, ':', o, ' ') FROM ${from} WHERE ${where} ORDER BY p, o`,
@@ -208,7 +210,7 @@ test('200 conditions select the same records of 20 logs, and of their latest rec
   ])
   expect(new Set(expected.map(({ length }) => length)).size).toBeGreaterThan(50)
   for (const [index, { flags }] of searches.entries()) {
-    const { stdout, exitStatus } = await runCommand(Read, [root, '--template=%p:%o ', ...flags])
+    const { stdout, exitStatus } = await runCommand(Read, [logDir, '--template=%p:%o ', ...flags])
     expect([exitStatus, stdout], flags.join(' ')).toEqual([0, expected[index]?.join('')])
   }
 })
@@ -258,7 +260,7 @@ const DIFFERENCES: readonly (readonly [RegExp, string])[] = [
 ]
 
 test('each kind of field, value and operator has the count of DuckDB, a refusal, a note, or a stated difference', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const columns = Object.entries(COLUMNS)
   const rows = [1, 2, 3].map((row) =>
     JSON.stringify(Object.fromEntries(columns.map(([name, column]) => [name, column[row]]))),
@@ -306,6 +308,6 @@ test('each kind of field, value and operator has the count of DuckDB, a refusal,
   }
   expect(silent).toEqual([])
   expect(stated).toEqual(new Set(DIFFERENCES.map(([, words]) => words)))
-  const reference = readFileSync(join(folder, '../../docs/reference/conditions.md'), 'utf8')
+  const reference = readFileSync(join(directory, '../../docs/reference/conditions.md'), 'utf8')
   for (const words of stated) expect(reference).toContain(words)
 })

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 
@@ -8,7 +8,7 @@ const PATIENT = { timeout: 180_000, interval: 100 }
 
 test('--follow prints every record once through a restart of Kafka and added partitions', async () => {
   const settings = ['num.partitions=50', 'log.retention.ms=-1']
-  const broker = await KafkaBroker.format(temporaryFolder(), { settings })
+  const broker = await KafkaBroker.format(temporaryDir(), { settings })
   await broker.start()
   onTestFinished(async () => void (await broker.stop()))
   const at = broker.bootstrap

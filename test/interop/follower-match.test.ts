@@ -9,7 +9,7 @@ import type { MetadataRecord } from '../../src/protocol/messages/metadata-record
 import { parseJsonExact } from '../../src/render/json.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
 import { appendRecords } from '../support/folders/metadata-topic.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { endOf, LATER_EPOCH, randomHistory, writeHistory } from '../support/leader-histories.ts'
 import { SEED } from '../support/part.ts'
@@ -55,8 +55,8 @@ function logged(output: string, line: string): Map<number, bigint[]> {
 }
 
 test("--to-match leaves the log end that Kafka's follower chooses", async () => {
-  const folder = temporaryFolder()
-  const cluster = await KafkaCluster.start(folder, {
+  const dir = temporaryDir()
+  const cluster = await KafkaCluster.start(dir, {
     idle: [LEADER, FOLLOWER],
     settings: ['log.retention.ms=-1', 'log.index.size.max.bytes=1200', 'log.cleaner.threads=1'],
   })
@@ -73,7 +73,7 @@ test("--to-match leaves the log end that Kafka's follower chooses", async () => 
     // The broker records its own election.
     writeHistory(join(leader.root, name), { ...history.leader, electedIn: undefined }, { topicId })
     writeHistory(join(follower.root, name), history.follower, { topicId })
-    cpSync(join(follower.root, name), join(folder, 'copies', name), { recursive: true })
+    cpSync(join(follower.root, name), join(dir, 'copies', name), { recursive: true })
     return { ...history, name }
   })
   await Promise.all(
@@ -89,7 +89,7 @@ test("--to-match leaves the log end that Kafka's follower chooses", async () => 
 
   let cutCount = 0
   for (const [partition, { name, ...history }] of histories.entries()) {
-    const argv = [join(folder, 'copies', name), '--to-match', leader.root, '--json']
+    const argv = [join(dir, 'copies', name), '--to-match', leader.root, '--json']
     const run = await runCommand(Truncate, argv)
     expect(run.exitStatus, run.output).toBe(0)
     const { logEndOffset, findings } = parseJsonExact(run.stdout) as RepairResult

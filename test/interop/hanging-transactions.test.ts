@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import { STANDARD_AUTHORIZER } from '../../src/server/security/authorizer.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { freePort } from '../support/kafka/free-port.ts'
 import { nodeSettings } from '../support/kafka/node-settings.ts'
 import { KafkaNode } from '../support/kafka/node.ts'
@@ -24,7 +24,7 @@ const TIMEOUT_MS = 300_000
 const JAVA = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 const WAIT = { timeout: 30_000, interval: 200 }
 
-const folder = temporaryFolder()
+const dir = temporaryDir()
 let kafka: KafkaNode
 let java: TransactionProgram
 let client: RawClient
@@ -36,8 +36,8 @@ async function runJava(...argv: string[]): Promise<string> {
 }
 
 beforeAll(async () => {
-  const [root, config] = [join(folder, 'data'), join(folder, 'server.properties')]
-  const base = await nodeSettings([root])
+  const [logDir, config] = [join(dir, 'data'), join(dir, 'server.properties')]
+  const base = await nodeSettings([logDir])
   const secured = `127.0.0.1:${await freePort()}`
   const settings = {
     ...base,
@@ -66,13 +66,13 @@ beforeAll(async () => {
   )
   const user = ['--add-scram', 'SCRAM-SHA-512=[name=ada,password=ada]']
   await runJava('kafka.tools.StorageTool', 'format', '-t', randomUuid(), '-c', config, ...user)
-  kafka = new KafkaNode({ root, config, classPath: await classPath(), java: JAVA })
+  kafka = new KafkaNode({ root: logDir, config, classPath: await classPath(), java: JAVA })
   await kafka.start()
   java = await TransactionProgram.java()
   bootstrap = (base['advertised.listeners'] ?? '').replace('PLAINTEXT://', '')
   client = await RawClient.connect(Number(bootstrap.split(':')[1]))
-  writeFileSync(join(folder, 'password'), 'ada')
-  asAda = ['-b', secured, '--sasl-user', 'ada', '--sasl-password-file', join(folder, 'password')]
+  writeFileSync(join(dir, 'password'), 'ada')
+  asAda = ['-b', secured, '--sasl-user', 'ada', '--sasl-password-file', join(dir, 'password')]
 }, TIMEOUT_MS)
 
 afterAll(async () => {

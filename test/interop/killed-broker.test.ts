@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -59,7 +59,7 @@ async function killUnderLoad(broker: KafkaBroker, sendsBeforeKill: number): Prom
 }
 
 test('no writer needs consent on the directory of a Kafka that was killed under load', async () => {
-  const broker = await KafkaBroker.format(temporaryFolder(), {
+  const broker = await KafkaBroker.format(temporaryDir(), {
     settings: [
       'log.cleaner.enable=true',
       'log.retention.check.interval.ms=500',
@@ -76,7 +76,7 @@ test('no writer needs consent on the directory of a Kafka that was killed under 
     } finally {
       await broker.kill()
     }
-    const copy = join(temporaryFolder(), 'data')
+    const copy = join(temporaryDir(), 'data')
     cpSync(broker.root, copy, { recursive: true, preserveTimestamps: true })
     for (const topic of Object.keys(TOPICS))
       await succeeds(Append, copy, '--topic', topic, '--key=k', '--value=v', '--broker-is-stopped')

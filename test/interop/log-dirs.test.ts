@@ -8,7 +8,7 @@ import Append from '../../src/commands/append.ts'
 import Topics from '../../src/commands/topics.ts'
 import type { BrokerSummary } from '../../src/operations/summary/replica-sizes.ts'
 import type { ListedTopic } from '../../src/operations/summary/topics.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { classPath } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -37,9 +37,9 @@ async function tool(...argv: string[]): Promise<string> {
 }
 
 beforeAll(async () => {
-  const folder = temporaryFolder()
-  cluster = await KafkaCluster.start(folder, { brokers: 3, idle: [1] })
-  const [config, second] = [join(folder, '1/server.properties'), join(folder, '1/second')]
+  const dir = temporaryDir()
+  cluster = await KafkaCluster.start(dir, { brokers: 3, idle: [1] })
+  const [config, second] = [join(dir, '1/server.properties'), join(dir, '1/second')]
   appendFileSync(config, `log.dirs=${cluster.broker(1).root},${second}\n`)
   const format = ['format', '-t', cluster.clusterId, '-c', config, '--ignore-formatted']
   await tool('kafka.tools.StorageTool', ...format, '--no-initial-controllers')

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { coordinatorPartition } from '../../src/internal-topics/coordinator-partition.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { Member } from '../support/kafka/member.ts'
 import { KafkaNode } from '../support/kafka/node.ts'
@@ -22,11 +22,11 @@ let clients: KafkaOracle
 let member: Member
 
 beforeAll(async () => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const settings = ['offsets.topic.num.partitions=2', 'transaction.state.log.num.partitions=2']
-  cluster = await KafkaCluster.start(folder, { controllers: 1, brokers: 1, settings })
+  cluster = await KafkaCluster.start(dir, { controllers: 1, brokers: 1, settings })
   clients = await KafkaOracle.start('KafkaClients')
-  member = await Member.start(cluster, KAFKATS, join(folder, String(KAFKATS)))
+  member = await Member.start(cluster, KAFKATS, join(dir, String(KAFKATS)))
   // Each coordinates half of the groups and of the transactions.
   const replicas = [
     [KAFKATS, KAFKA],
@@ -73,7 +73,7 @@ async function send(
 
 /** Compares both replicas once the follower has had time for the rest. */
 async function expectEqual(topic: string): Promise<void> {
-  const dirs = [member.root, cluster.broker(KAFKA).root].map((root) => join(root, `${topic}-0`))
+  const dirs = [member.root, cluster.broker(KAFKA).root].map((logDir) => join(logDir, `${topic}-0`))
   const [mine = '', theirs = ''] = dirs
   for (const end = Date.now() + 30_000; Date.now() < end; await sleep(200)) {
     if (logDifference(mine, theirs) === undefined) return
@@ -215,7 +215,7 @@ test('an orderly stop loses nothing, and the broker catches up with what it miss
 
 test('the id of a controller is refused', async () => {
   const [id = -1] = cluster.controllers.map((controller) => controller.id)
-  await expect(Member.start(cluster, id, temporaryFolder())).rejects.toThrow(
+  await expect(Member.start(cluster, id, temporaryDir())).rejects.toThrow(
     `node id ${id} is that of a controller`,
   )
 }, 120_000)
@@ -224,7 +224,7 @@ test('a Kafka broker continues on the directory of kafkats, and the other way ro
   await cluster.createTopic('shared', [[KAFKATS, KAFKA]])
   await send('shared', 'kafkats', 'none')
   await member.stop()
-  const config = join(temporaryFolder(), 'server.properties')
+  const config = join(temporaryDir(), 'server.properties')
   const lines = [
     'process.roles=broker',
     `node.id=${KAFKATS}`,
@@ -253,18 +253,18 @@ test('a Kafka broker continues on the directory of kafkats, and the other way ro
 }, 180_000)
 
 test('the server.properties of a Kafka broker starts one of kafkats, and a log directory that fails costs only its partitions', async () => {
-  const [id, folder] = [3, temporaryFolder()]
-  const roots = ['a', 'b'].map((name) => join(folder, name))
-  const { root: otherRoot } = cluster.broker(KAFKA)
-  const other = await Member.startLike(cluster, KAFKA, { id, folder, roots })
-  const rootOf = (topic: string): string => {
-    const found = roots.filter((root) => existsSync(join(root, `${topic}-0`)))
+  const [id, dir] = [3, temporaryDir()]
+  const logDirs = ['a', 'b'].map((name) => join(dir, name))
+  const { root: otherLogDir } = cluster.broker(KAFKA)
+  const other = await Member.startLike(cluster, KAFKA, { id, folder: dir, roots: logDirs })
+  const logDirOf = (topic: string): string => {
+    const found = logDirs.filter((logDir) => existsSync(join(logDir, `${topic}-0`)))
     expect(found).toHaveLength(1)
     return found[0] ?? ''
   }
   const expectReplica = async (topic: string): Promise<void> => {
     const difference = (): string | undefined =>
-      logDifference(join(rootOf(topic), `${topic}-0`), join(otherRoot, `${topic}-0`))
+      logDifference(join(logDirOf(topic), `${topic}-0`), join(otherLogDir, `${topic}-0`))
     await expect.poll(difference, { timeout: 60_000, interval: 200 }).toBeUndefined()
   }
   const admin = kafka().admin()
@@ -279,8 +279,8 @@ test('the server.properties of a Kafka broker starts one of kafkats, and a log d
       await send(topic, 'a', 'none')
       await expectReplica(topic)
     }
-    expect(rootOf('kept')).not.toBe(rootOf('lost'))
-    rmSync(join(rootOf('lost'), 'lost-0'), { recursive: true })
+    expect(logDirOf('kept')).not.toBe(logDirOf('lost'))
+    rmSync(join(logDirOf('lost'), 'lost-0'), { recursive: true })
     await send('lost', 'b', 'none')
     await send('kept', 'b', 'none')
     expect(await Promise.all(['kept', 'lost'].map(leaderOf))).toEqual([id, KAFKA])

@@ -5,7 +5,7 @@ import { Cluster } from '../../src/client/cluster.ts'
 import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import type { Address } from '../../src/client/node-connection.ts'
 import { walkMetadataFile } from '../../src/internal-topics/metadata/file.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import { MetadataReplay } from '../../src/internal-topics/metadata/replay.ts'
 import type { MetadataState } from '../../src/internal-topics/metadata/state.ts'
 import { CREATE_ACLS_REQUEST } from '../../src/protocol/messages/create-acls-request.ts'
@@ -13,14 +13,14 @@ import { CREATE_ACLS_RESPONSE } from '../../src/protocol/messages/create-acls-re
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { metadataLines, orderedMetadata } from '../support/metadata-lines.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** What an observer learns from real controllers is what they write into their own snapshots. */
 let cluster: KafkaCluster
 let observer: MetadataObserver
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), {
+  cluster = await KafkaCluster.start(temporaryDir(), {
     controllers: 3,
     brokers: 1,
     settings: [
@@ -58,7 +58,7 @@ async function advanceUntil(isReached: () => boolean): Promise<void> {
 /** What the leader's newest snapshot after an offset holds, once it has written one. */
 async function snapshotAfter(offset: bigint): Promise<MetadataState> {
   const leader = cluster.controllers.find(({ id }) => id === observer.leaderId)
-  const dir = join(leader?.node.root ?? '', METADATA_FOLDER)
+  const dir = join(leader?.node.root ?? '', METADATA_DIR_NAME)
   const newest = (): string | undefined =>
     readdirSync(dir)
       .filter((name) => name.endsWith('.checkpoint') && BigInt(name.slice(0, 20)) > offset)

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import Import from '../../src/commands/import.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
-import { REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { REPLACED_TOPICS_DIR } from '../../src/storage/index.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -19,7 +19,7 @@ beforeAll(async () => {
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'allow.everyone.if.no.acl.found=true',
   ]
-  source = await KafkaBroker.format(temporaryFolder(), { settings })
+  source = await KafkaBroker.format(temporaryDir(), { settings })
   await source.start()
   const options = { logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: WAIT.timeout }
   admin = new kafkajs.Kafka({ brokers: [source.bootstrap], ...options }).admin()
@@ -38,9 +38,9 @@ function send(topic: string, config = 'retention.ms=-1'): Promise<CommandRun> {
 }
 
 test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const copy = (): Promise<unknown> =>
-    mirror({ bootstrap: source.bootstrap }, root, { once: true, keepMs: Infinity })
+    mirror({ bootstrap: source.bootstrap }, logDir, { once: true, keepMs: Infinity })
   for (const topic of ['orders', 'users']) await send(topic)
   const producer = new kafkajs.Kafka({ brokers: [source.bootstrap], logLevel: 0 }).producer({
     transactionalId: 'open',
@@ -60,9 +60,9 @@ test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', a
   await expect(copy()).rejects.toThrow('offsets 4 to 8 of orders-0 before they were copied')
 
   const replaced = (): unknown =>
-    readdirSync(join(root, REPLACED_TOPICS_FOLDER, 'users'), { recursive: true })
+    readdirSync(join(logDir, REPLACED_TOPICS_DIR, 'users'), { recursive: true })
   const before = replaced()
-  const kafka = await KafkaBroker.over(temporaryFolder(), root, '4.4.0')
+  const kafka = await KafkaBroker.over(temporaryDir(), logDir, '4.4.0')
   onTestFinished(() => kafka.kill())
   await kafka.start()
   const clients = await KafkaOracle.start('KafkaClients')
@@ -95,10 +95,10 @@ test('import sets --config, and fails if the user may only write', async () => {
 }, 200_000)
 
 test('a mirror tells a topic that was deleted with its ACLs from a hidden one', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const topics = ['retired', 'hidden']
   const copy = (): Promise<unknown> =>
-    mirror({ bootstrap: source.bootstrap }, root, { once: true, keepMs: 0, topics })
+    mirror({ bootstrap: source.bootstrap }, logDir, { once: true, keepMs: 0, topics })
   for (const topic of topics) await send(topic)
   await copy()
   // An ACL of another user has the effect that a missing one has without allow.everyone.if.no.acl.found.

@@ -3,7 +3,7 @@ import { withCluster } from '../../src/client/cluster.ts'
 import { createTopic } from '../../src/client/topic-admin.ts'
 import Import from '../../src/commands/import.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, numbered } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { killedAfter } from '../support/killed-after.ts'
@@ -17,7 +17,7 @@ const VALUES = numbered(20_000, 'v', 600)
 let kafka: KafkaBroker
 
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder())
+  kafka = await KafkaBroker.format(temporaryDir())
   await kafka.start()
 }, 300_000)
 
@@ -32,10 +32,10 @@ test('a topic is deleted, purged and restored beside its running mirror', async 
   await runCommand(Import, [...live.flags, '--topic', 't'], { stdin })
   await live.commit('g', 15_000n)
 
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const notes: string[] = []
   const stop = new AbortController()
-  const running = mirror(live, root, {
+  const running = mirror(live, logDir, {
     keepMs: Infinity,
     refreshMs: 200,
     signal: stop.signal,
@@ -47,17 +47,17 @@ test('a topic is deleted, purged and restored beside its running mirror', async 
   })
   const expectMirrored = async (baseOffset: number): Promise<void> => {
     await expect
-      .poll(() => offsetsIn(root), WAIT)
+      .poll(() => offsetsIn(logDir), WAIT)
       .toMatchObject([{ offset: baseOffset + 15_000, lag: 5000 }])
-    expect((await recordsIn(root, '--topic', 't')).map(({ value }) => value)).toEqual(VALUES)
+    expect((await recordsIn(logDir, '--topic', 't')).map(({ value }) => value)).toEqual(VALUES)
   }
   const restoreInTwoRuns = async (baseOffset: number): Promise<void> => {
     notes.length = 0
-    await runBin(['restore', root, ...live.flags], { env: killedAfter(PRODUCE, 7) })
+    await runBin(['restore', logDir, ...live.flags], { env: killedAfter(PRODUCE, 7) })
     await expect.poll(() => notes.join(), WAIT).toContain('until the restore has finished')
     const { length } = await live.values()
     expect(length > 0 && length < VALUES.length).toBe(true)
-    expect(await live.restore(root)).toMatchObject({ exitStatus: 0 })
+    expect(await live.restore(logDir)).toMatchObject({ exitStatus: 0 })
     expect(await live.values()).toEqual(VALUES)
     expect(await live.offsets()).toEqual([`g ${baseOffset + 15_000}`])
     await expect.poll(() => notes.join(), WAIT).toContain('the earlier')

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { ConfigResourceTypes, Partitioners } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import Mirror from '../../src/commands/mirror.ts'
-import { REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { REPLACED_TOPICS_DIR } from '../../src/storage/index.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { connectedTo, kafkaOf } from '../support/kafka/test-cluster.ts'
@@ -24,7 +24,7 @@ beforeAll(async () => {
     ...['log.cleaner.enable=true', 'log.cleaner.backoff.ms=200'],
     ...['log.retention.check.interval.ms=200', 'log.initial.task.delay.ms=0'],
   ]
-  kafka = await KafkaBroker.format(temporaryFolder(), { settings })
+  kafka = await KafkaBroker.format(temporaryDir(), { settings })
   await kafka.start()
 }, 300_000)
 
@@ -78,15 +78,15 @@ test('each night of a week leaves a whole backup, or fails', async () => {
   const isCleaned = (key: string, value: string | null) =>
     expect.poll(() => pairsIn(live, 'users'), WAIT).not.toContainEqual([key, value])
 
-  const root = temporaryFolder()
-  const argv = [root, ...live.flags, '--once', '--keep=30d', '--quiet']
-  const aside = join(root, REPLACED_TOPICS_FOLDER, 'users')
+  const logDir = temporaryDir()
+  const argv = [logDir, ...live.flags, '--once', '--keep=30d', '--quiet']
+  const aside = join(logDir, REPLACED_TOPICS_DIR, 'users')
   const night = async (events: string) => {
     const { exitStatus, output } = await runCommand(Mirror, argv)
     expect(exitStatus, output).toBe(0)
     newStateDirectory()
     const target = await newTarget()
-    const restored = await target.restore(root, '--yes')
+    const restored = await target.restore(logDir, '--yes')
     expect(restored.exitStatus, restored.output).toBe(0)
     expect((await target.records('events')).map(({ key }) => key).join('')).toBe(events)
     expect(await target.values('old')).toEqual(['1'])

@@ -16,14 +16,14 @@ import { Log } from '../../src/storage/index.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { served } from '../support/server/served.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** A mirror of a real cluster with two brokers: its logs are those of the partitions' leaders, whatever happens to them. */
 let cluster: KafkaCluster
 let clients: KafkaOracle
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder())
+  cluster = await KafkaCluster.start(temporaryDir())
   clients = await KafkaOracle.start('KafkaClients')
 }, 300_000)
 
@@ -63,8 +63,8 @@ const numbered = (what: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${what} ${i} `.repeat(20))
 
 /** Size and hash of a partition's segments, by name. */
-function logsOf(root: string, partition: string): Record<string, string> {
-  const dir = join(root, partition)
+function logsOf(logDir: string, partition: string): Record<string, string> {
+  const dir = join(logDir, partition)
   const names = existsSync(dir) ? readdirSync(dir).filter((name) => name.endsWith('.log')) : []
   return Object.fromEntries(
     names.sort().map((name) => {
@@ -74,21 +74,21 @@ function logsOf(root: string, partition: string): Record<string, string> {
   )
 }
 
-function bytesOf(root: string, partition: string): number {
-  const sizes = Object.values(logsOf(root, partition)).map((text) => parseInt(text, 10))
+function bytesOf(logDir: string, partition: string): number {
+  const sizes = Object.values(logsOf(logDir, partition)).map((text) => parseInt(text, 10))
   return sizes.reduce((sum, size) => sum + size, 0)
 }
 
-const rootOf = (broker: number): string => cluster.broker(broker).root
+const logDirOf = (broker: number): string => cluster.broker(broker).root
 
 async function copyOnce(
-  root: string,
+  logDir: string,
   options: MirrorOptions = {},
 ): Promise<MirrorResult & { readonly notes: readonly string[] }> {
   const notes: string[] = []
   const onNote = (text: string): void => void notes.push(text)
   const target = { bootstrap: cluster.bootstrap }
-  return { ...(await mirror(target, root, { once: true, keepMs: 0, onNote, ...options })), notes }
+  return { ...(await mirror(target, logDir, { once: true, keepMs: 0, onNote, ...options })), notes }
 }
 
 /** What all groups have committed. */
@@ -145,13 +145,13 @@ test('the logs are the leaders’, and clients read from them what the cluster h
     await send('payments', numbered('nothing', 5), { compression, outcome: 'ABORT' })
   }
   await commit('billing', 'orders', 17n)
-  const root = temporaryFolder()
-  const { notes, groups } = await copyOnce(root)
+  const logDir = temporaryDir()
+  const { notes, groups } = await copyOnce(logDir)
   expect([notes, groups]).toEqual([[], 1])
-  expect(logsOf(root, 'orders-0')).toEqual(logsOf(rootOf(1), 'orders-0'))
-  expect(logsOf(root, 'payments-0')).toEqual(logsOf(rootOf(2), 'payments-0'))
+  expect(logsOf(logDir, 'orders-0')).toEqual(logsOf(logDirOf(1), 'orders-0'))
+  expect(logsOf(logDir, 'payments-0')).toEqual(logsOf(logDirOf(2), 'payments-0'))
 
-  const { address } = await served({ dir: root, readOnly: true })
+  const { address } = await served({ dir: logDir, readOnly: true })
   const copy = `127.0.0.1:${address.port}`
   for (const topic of ['orders', 'payments']) {
     const question = { cmd: 'consume', topic, isolation: 'read_committed' }
@@ -164,14 +164,14 @@ test('the logs are the leaders’, and clients read from them what the cluster h
 })
 
 test('Kafka’s own topics are copied as they are, and have the groups’ offsets', async () => {
-  const root = temporaryFolder()
-  const { notes } = await copyOnce(root, { internal: true })
+  const logDir = temporaryDir()
+  const { notes } = await copyOnce(logDir, { internal: true })
   expect(notes).toEqual([])
   for (const partition of ['__consumer_offsets-0', '__transaction_state-0']) {
-    const copy = logsOf(root, partition)
-    expect([rootOf(1), rootOf(2)].map((folder) => logsOf(folder, partition))).toContainEqual(copy)
+    const copy = logsOf(logDir, partition)
+    expect([logDirOf(1), logDirOf(2)].map((dir) => logsOf(dir, partition))).toContainEqual(copy)
   }
-  const { address } = await served({ dir: root, readOnly: true })
+  const { address } = await served({ dir: logDir, readOnly: true })
   const copied = await commitsAt(`127.0.0.1:${address.port}`)
   expect(copied).toMatchObject([{ group: 'billing', topic: 'orders', offset: 17n }])
 })
@@ -179,10 +179,10 @@ test('Kafka’s own topics are copied as they are, and have the groups’ offset
 test('a mirror that is killed continues where it was, and keeps its rate', async () => {
   await cluster.createTopic('large', [[1, 2]], { 'segment.bytes': '1048576' })
   await send('large', Array<string>(80).fill('x'.repeat(30_000)))
-  const total = bytesOf(rootOf(1), 'large-0')
-  const root = temporaryFolder()
-  const copied = (): number => bytesOf(root, 'large-0')
-  const argv = [KAFKATS, 'mirror', root, '--keep=0', '--bootstrap-server', cluster.bootstrap]
+  const total = bytesOf(logDirOf(1), 'large-0')
+  const logDir = temporaryDir()
+  const copied = (): number => bytesOf(logDir, 'large-0')
+  const argv = [KAFKATS, 'mirror', logDir, '--keep=0', '--bootstrap-server', cluster.bootstrap]
   const killed = spawn(process.execPath, [...argv, '--topic', 'large', '--rate', '500KiB'])
   // The first answer comes at once, each later one after the time that the one before it takes.
   await expect.poll(copied, { ...WAIT, interval: 20 }).toBeGreaterThan(0)
@@ -192,22 +192,22 @@ test('a mirror that is killed continues where it was, and keeps its rate', async
   killed.kill('SIGKILL')
   await once(killed, 'exit')
   expect(copied()).toBeLessThan(total)
-  const { notes, bytes } = await copyOnce(root, { topics: ['large'] })
+  const { notes, bytes } = await copyOnce(logDir, { topics: ['large'] })
   expect(notes).toEqual([])
   expect(bytes).toBeLessThan(total)
-  expect(logsOf(root, 'large-0')).toEqual(logsOf(rootOf(1), 'large-0'))
+  expect(logsOf(logDir, 'large-0')).toEqual(logsOf(logDirOf(1), 'large-0'))
 })
 
 test('a mirror that runs follows new leaders, and keeps what an unclean election loses', async () => {
   const unclean = { 'unclean.leader.election.enable': 'true' }
   await cluster.createTopic('moving', [[1, 2]], unclean)
   await send('moving', numbered('before', 30))
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const stop = new AbortController()
-  const running = copyOnce(root, { once: false, topics: ['moving'], signal: stop.signal })
+  const running = copyOnce(logDir, { once: false, topics: ['moving'], signal: stop.signal })
   const isLike = async (broker: number): Promise<void> => {
-    const theirs = logsOf(rootOf(broker), 'moving-0')
-    await expect.poll(() => logsOf(root, 'moving-0'), WAIT).toEqual(theirs)
+    const theirs = logsOf(logDirOf(broker), 'moving-0')
+    await expect.poll(() => logsOf(logDir, 'moving-0'), WAIT).toEqual(theirs)
   }
   await isLike(1)
 
@@ -216,8 +216,8 @@ test('a mirror that runs follows new leaders, and keeps what an unclean election
   await isLike(2)
   await cluster.broker(1).start()
   await expect
-    .poll(() => logsOf(rootOf(1), 'moving-0'), WAIT)
-    .toEqual(logsOf(rootOf(2), 'moving-0'))
+    .poll(() => logsOf(logDirOf(1), 'moving-0'), WAIT)
+    .toEqual(logsOf(logDirOf(2), 'moving-0'))
 
   // What only broker 1 has, and the mirror.
   await cluster.broker(2).stop()
@@ -228,7 +228,7 @@ test('a mirror that runs follows new leaders, and keeps what an unclean election
   await send('moving', numbered('led by 2 again', 3))
   await isLike(2)
   await cluster.broker(1).start()
-  await expect.poll(() => logsOf(rootOf(1), 'moving-0'), WAIT).toEqual(logsOf(root, 'moving-0'))
+  await expect.poll(() => logsOf(logDirOf(1), 'moving-0'), WAIT).toEqual(logsOf(logDir, 'moving-0'))
 
   stop.abort()
   const { notes } = await running
@@ -237,8 +237,8 @@ test('a mirror that runs follows new leaders, and keeps what an unclean election
       /lost offsets 50 to 69 of moving-0; the mirror keeps them in \S+-stray, /,
     ),
   )
-  const aside = readdirSync(root).find((name) => name.endsWith('-stray')) ?? ''
-  const kept = Log.open(join(root, aside), { readOnly: true })
+  const aside = readdirSync(logDir).find((name) => name.endsWith('-stray')) ?? ''
+  const kept = Log.open(join(logDir, aside), { readOnly: true })
   expect(kept.logEndOffset).toBe(70n)
   kept.close()
 }, 400_000)

@@ -13,7 +13,7 @@ import {
 import { ELECT_LEADERS_REQUEST } from '../../src/protocol/messages/elect-leaders-request.ts'
 import { ELECT_LEADERS_RESPONSE } from '../../src/protocol/messages/elect-leaders-response.ts'
 import { logDifference } from '../support/folders/log-difference.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { Member } from '../support/kafka/member.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
@@ -26,11 +26,11 @@ let clients: KafkaOracle
 let member: Member
 
 beforeAll(async () => {
-  const folder = temporaryFolder()
-  cluster = await KafkaCluster.start(folder, { controllers: 1, brokers: 1, settings: [SELECTOR] })
+  const dir = temporaryDir()
+  cluster = await KafkaCluster.start(dir, { controllers: 1, brokers: 1, settings: [SELECTOR] })
   clients = await KafkaOracle.start('KafkaClients')
   const rack = ['--rack', `rack-${KAFKATS}`, '--broker-config', SELECTOR]
-  member = await Member.start(cluster, KAFKATS, join(folder, String(KAFKATS)), rack)
+  member = await Member.start(cluster, KAFKATS, join(dir, String(KAFKATS)), rack)
 }, 300_000)
 
 afterAll(async () => {
@@ -75,11 +75,11 @@ async function send(topic: string, count = 20): Promise<void> {
   await clients.call({ cmd: 'closeProducer', producer })
 }
 
-const folderOf = (id: number, topic: string): string =>
+const dirOf = (id: number, topic: string): string =>
   join(id === KAFKA ? cluster.broker(KAFKA).root : member.root, `${topic}-0`)
 
 async function expectEqual(topic: string): Promise<void> {
-  const [mine, theirs] = [folderOf(KAFKATS, topic), folderOf(KAFKA, topic)]
+  const [mine, theirs] = [dirOf(KAFKATS, topic), dirOf(KAFKA, topic)]
   for (const end = Date.now() + 30_000; Date.now() < end; await sleep(200)) {
     if (logDifference(mine, theirs) === undefined) return
   }
@@ -115,7 +115,7 @@ test('a partition moves to kafkats with its records, and away again', async () =
   await send(topic)
   // The old replica is removed, some time after it was renamed.
   const left = (id: number): string[] =>
-    readdirSync(join(folderOf(id, topic), '..')).filter((name) => name === `${topic}-0`)
+    readdirSync(join(dirOf(id, topic), '..')).filter((name) => name === `${topic}-0`)
   await expect.poll(() => left(KAFKA), within).toEqual([])
   await reassign(topic, [KAFKATS, KAFKA])
   await expectEqual(topic)

@@ -5,12 +5,12 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { recordsIn } from '../support/restore.ts'
 import { BIN } from '../support/run-bin.ts'
 import { succeeds } from '../support/succeeds.ts'
 
-const folder = fileURLToPath(new URL('.', import.meta.url))
+const dir = fileURLToPath(new URL('.', import.meta.url))
 const DAY_MS = 86_400_000
 
 /** Kills the command when its file is complete, and still lacks its name. */
@@ -48,18 +48,14 @@ interface Order {
 }
 
 test('DuckDB and Polars read ten nights as one table', async () => {
-  const setup = [
-    join(folder, 'clients/setup-python.sh'),
-    '',
-    join(folder, 'tables/requirements.txt'),
-  ]
+  const setup = [join(dir, 'clients/setup-python.sh'), '', join(dir, 'tables/requirements.txt')]
   const python = execFileSync('bash', setup, { encoding: 'utf8' }).trim()
-  const [root, out] = [temporaryFolder(), join(temporaryFolder(), 'orders')]
-  const killer = join(temporaryFolder(), 'kill.mjs')
+  const [logDir, out] = [temporaryDir(), join(temporaryDir(), 'orders')]
+  const killer = join(temporaryDir(), 'kill.mjs')
   writeFileSync(killer, KILL_AT_RENAME)
-  const words = [root, '--value-as=decoded', '-o', `${out}/`, '--format=parquet', '--resume']
+  const words = [logDir, '--value-as=decoded', '-o', `${out}/`, '--format=parquet', '--resume']
   const expectedTotals = async (): Promise<unknown> => {
-    const orders = (await recordsIn(root, '--value-decoder=json')).map(
+    const orders = (await recordsIn(logDir, '--value-decoder=json')).map(
       ({ value }) => value as Order,
     )
     const sum = (of: (order: Order) => number | null | undefined): number =>
@@ -75,14 +71,20 @@ test('DuckDB and Polars read ten nights as one table', async () => {
   }
   const readTotals = (): unknown =>
     JSON.parse(
-      execFileSync(python, [join(folder, 'tables/read_nights.py'), out], { encoding: 'utf8' }),
+      execFileSync(python, [join(dir, 'tables/read_nights.py'), out], { encoding: 'utf8' }),
     )
 
   for (const [night, { values, partition = 0, isLate, isKilled }] of NIGHTS.entries()) {
     const before = isKilled && (await expectedTotals())
     const now = `--now=${isLate ? 1 : (night + 1) * DAY_MS}`
     for (const value of values)
-      await succeeds(Append, join(root, `orders-${partition}`), now, '--key=k', `--value=${value}`)
+      await succeeds(
+        Append,
+        join(logDir, `orders-${partition}`),
+        now,
+        '--key=k',
+        `--value=${value}`,
+      )
     if (isKilled) {
       const argv = ['--import', pathToFileURL(killer).href, BIN, 'export', ...words]
       expect(spawnSync(process.execPath, argv).signal).toBe('SIGKILL')

@@ -7,7 +7,7 @@ import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/alter-client-quotas-response.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 
@@ -15,7 +15,7 @@ const DAY_MS = 86_400_000
 const { AclResourceTypes, AclOperationTypes, AclPermissionTypes, ResourcePatternTypes } = kafkajs
 
 function saved(text: string): string {
-  const file = join(temporaryFolder(), 'file')
+  const file = join(temporaryDir(), 'file')
   writeFileSync(file, text)
   return file
 }
@@ -28,7 +28,7 @@ function rowsOf(ageInDays: number): string {
 }
 
 test("a user with a producer's ACLs and a quota loses no record in Kafka", async () => {
-  const broker = await KafkaBroker.format(temporaryFolder(), {
+  const broker = await KafkaBroker.format(temporaryDir(), {
     settings: [
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'allow.everyone.if.no.acl.found=true',

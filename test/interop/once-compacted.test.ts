@@ -5,7 +5,7 @@ import Adopt from '../../src/commands/adopt.ts'
 import Mirror from '../../src/commands/mirror.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { logsOf, nth, removeSegment } from '../support/folders/written-replicas.ts'
 import { adminOf } from '../support/follower.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
@@ -19,7 +19,7 @@ const CONFIGS = { 'retention.ms': '-1', 'segment.ms': '60000' }
 let cluster: KafkaCluster
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), {
+  cluster = await KafkaCluster.start(temporaryDir(), {
     settings: ['log.cleaner.backoff.ms=200'],
   })
 }, 300_000)
@@ -55,7 +55,7 @@ test('a topic that was once compacted is intact in a later replica, its mirror a
   await expect.poll(isr, WAIT).toHaveLength(2)
   const records = await live.records()
 
-  const backup = temporaryFolder()
+  const backup = temporaryDir()
   const night = () => succeeds(Mirror, backup, ...live.flags, '--topic=t', '--once', '--keep=0')
   await night()
   expect(await live.restore(backup, '--rename=t=back')).toMatchObject({ exitStatus: 0 })
@@ -64,11 +64,11 @@ test('a topic that was once compacted is intact in a later replica, its mirror a
   expect(await night()).toContain('copies them again')
 
   for (const id of [2, 1]) await cluster.broker(id).stop()
-  const [replica, adopted] = [cluster.broker(2).root, temporaryFolder()]
+  const [replica, adopted] = [cluster.broker(2).root, temporaryDir()]
   await succeeds(Recover, replica, '--topic=t', '--from', cluster.broker(1).root, '--dry-run')
   await succeeds(Adopt, replica, '--topic=t', '--into', adopted)
-  for (const root of [replica, backup, adopted]) {
-    await succeeds(Verify, root)
-    expect(await recordsIn(root, '--topic', 't')).toEqual(records)
+  for (const logDir of [replica, backup, adopted]) {
+    await succeeds(Verify, logDir)
+    expect(await recordsIn(logDir, '--topic', 't')).toEqual(records)
   }
 }, 300_000)

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { int64, KafkaOracle } from '../support/kafka/oracle.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 let oracle: KafkaOracle
 
@@ -43,7 +43,7 @@ it('builds a batch and reads it back, with all digits of an int64', async () => 
 })
 
 it('opens a directory, appends, and closes it as a broker would', async () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await oracle.ask({ cmd: 'open', dir })
   const { records } = await oracle.ask({
     cmd: 'build',
@@ -75,7 +75,7 @@ it('answers a refusal with the name of the error, and continues', async () => {
 
 it('leaves a directory as a crash does when it is killed', async () => {
   const victim = await KafkaOracle.start()
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   await victim.ask({ cmd: 'open', dir })
   await victim.kill()
   expect(existsSync(join(dir, '00000000000000000000.log'))).toBe(true)

@@ -7,7 +7,7 @@ import protobuf from 'protobufjs'
 import { beforeAll, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -18,7 +18,7 @@ import {
   SCHEMA_PLACES,
   weekOfOrders,
 } from '../support/week-of-orders.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { seededTopic } from '../support/folders/seeded-topic.ts'
 import { SEED } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
@@ -44,11 +44,11 @@ const PROTO = `syntax = "proto3"; import "google/protobuf/timestamp.proto";
 message Order { uint64 id = 1; sint32 quantity = 2; double price = 3; bool isGift = 4; enum State { NEW = 0; PAID = 1; }
   State state = 5; google.protobuf.Timestamp placed = 6; repeated string tags = 7; bytes photo = 8; float weight = 9; }`
 
-const folder = fileURLToPath(new URL('.', import.meta.url))
+const dir = fileURLToPath(new URL('.', import.meta.url))
 let python: string
 beforeAll(() => {
-  const requirements = join(folder, 'tables/requirements.txt')
-  const setup = [join(folder, 'clients/setup-python.sh'), '', requirements]
+  const requirements = join(dir, 'tables/requirements.txt')
+  const setup = [join(dir, 'clients/setup-python.sh'), '', requirements]
   python = execFileSync('bash', setup, { encoding: 'utf8' }).trim()
 }, 600_000)
 
@@ -59,7 +59,7 @@ interface Found {
 
 /** What the readers make of an export of these values, the last of which is a null. */
 async function read(values: readonly Buffer[], ...argv: string[]): Promise<Found> {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { now: () => START })
   const builder = new BatchBuilder()
   for (const [i, value] of [...values, null].entries()) {
@@ -67,20 +67,20 @@ async function read(values: readonly Buffer[], ...argv: string[]): Promise<Found
   }
   log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
   log.close()
-  const file = join(temporaryFolder(), 'orders.parquet')
+  const file = join(temporaryDir(), 'orders.parquet')
   const run = await runCommand(Export, [dir, '-o', file, '--key-as', 'utf8', ...argv])
   expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
   return foundIn(file)
 }
 
 function foundIn(file: string): Found {
-  const script = join(folder, 'tables/read_parquet.py')
+  const script = join(dir, 'tables/read_parquet.py')
   return JSON.parse(execFileSync(python, [script, file], { encoding: 'utf8' })) as Found
 }
 
 describe('pyarrow, pandas and DuckDB read typed columns', () => {
   test.each(['none', 'snappy', 'zstd'])('of Avro, compressed with %s', async (codec) => {
-    const schema = join(temporaryFolder(), 'order.avsc')
+    const schema = join(temporaryDir(), 'order.avsc')
     writeFileSync(schema, JSON.stringify(SCHEMA))
     const type = avro.Type.forSchema(SCHEMA as unknown as avro.Schema)
     const order = (i: number): Buffer =>
@@ -145,11 +145,11 @@ describe('pyarrow, pandas and DuckDB read typed columns', () => {
   })
 
   test('of Protobuf', async () => {
-    const schema = join(temporaryFolder(), 'order.proto')
+    const schema = join(temporaryDir(), 'order.proto')
     writeFileSync(schema, PROTO)
-    const { root } = protobuf.parse(PROTO, { keepCase: true })
-    root.addJSON(protobuf.common.get('google/protobuf/timestamp.proto')?.nested ?? {})
-    const order = root.lookupType('Order').encode({
+    const { root: logDir } = protobuf.parse(PROTO, { keepCase: true })
+    logDir.addJSON(protobuf.common.get('google/protobuf/timestamp.proto')?.nested ?? {})
+    const order = logDir.lookupType('Order').encode({
       id: 7,
       quantity: -3,
       price: 9.5,
@@ -199,7 +199,7 @@ describe('pyarrow, pandas and DuckDB read typed columns', () => {
       { name: 'paid', type: ['null', { type: 'long', logicalType: 'timestamp-micros' }] },
       { name: 'state', type: { type: 'enum', name: 'State', symbols: ['NEW', 'PAID'] } },
     ]
-    const schema = join(temporaryFolder(), 'order.avsc')
+    const schema = join(temporaryDir(), 'order.avsc')
     const order = { type: 'record', name: 'Order', fields }
     writeFileSync(schema, JSON.stringify(order))
     const type = avro.Type.forSchema(order as unknown as avro.Schema, { wrapUnions: 'always' })
@@ -260,11 +260,11 @@ test.each(['snappy', 'zstd'])(
   'they read the same from a file that workers have made with %s',
   async (codec) => {
     const valueAt = (n: number) => Buffer.from(JSON.stringify({ price: n, tags: [`t${n % 3}`] }))
-    const root = seededTopic(SEED, { valueAt })
+    const logDir = seededTopic(SEED, { valueAt })
     const found = async (threads: string): Promise<Found> => {
-      const file = join(temporaryFolder(), 't.parquet')
+      const file = join(temporaryDir(), 't.parquet')
       const flags = ['--value-as', 'decoded', '--compression', codec, '--threads', threads]
-      expect((await runCommand(Export, [root, '-o', file, ...flags])).exitStatus).toBe(0)
+      expect((await runCommand(Export, [logDir, '-o', file, ...flags])).exitStatus).toBe(0)
       return foundIn(file)
     }
     const { result, passedBytes } = await withPieces(16_000, 'workers', () => found('4'))
@@ -274,7 +274,7 @@ test.each(['snappy', 'zstd'])(
 )
 
 describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .%s', (suffix) => {
-  const count = SAMPLE_RECORDS + 1000
+  const count = TYPE_SAMPLE_RECORDS + 1000
   /** The lines of records for `append`, of which some are tombstones. */
   const linesOf = (valueAt: (n: number) => string): string =>
     Array.from({ length: count }, (_, n) => `{"value":${n % 50 === 49 ? null : valueAt(n)}}`).join(
@@ -300,13 +300,13 @@ describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .
       ['parquet', 'value.$1'],
       [suffix, '"value.$1"'],
     ] as const) {
-      const file = join(temporaryFolder(), `orders.${name}`)
+      const file = join(temporaryDir(), `orders.${name}`)
       const run = await runCommand(Export, [...argv, '--value-as', 'decoded', '-o', file])
       expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
       queries.push(`${select.replaceAll(/<(.+?)>/g, column)} FROM '${file}'`)
     }
     const options = { input: JSON.stringify(queries), encoding: 'utf8' } as const
-    const printed = execFileSync(python, [join(folder, 'tables/query.py')], options)
+    const printed = execFileSync(python, [join(dir, 'tables/query.py')], options)
     const [[ofParquet], [ofCsv]] = JSON.parse(printed) as [[string[]], [string[]]]
     expect(ofCsv).toEqual(ofParquet)
     expect(ofCsv).not.toContain(null)
@@ -314,7 +314,7 @@ describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .
   }
 
   test('of JSON', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const stdin = linesOf((n) =>
       JSON.stringify(`{${fieldsAt(n)}${n > count - 3 ? ',"late":-0.5' : ''}}`),
     )
@@ -348,7 +348,7 @@ describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .
 
 function query(...statements: string[]): unknown[] {
   const options = { input: JSON.stringify(statements), encoding: 'utf8' } as const
-  const printed = execFileSync(python, [join(folder, 'tables/query.py')], options)
+  const printed = execFileSync(python, [join(dir, 'tables/query.py')], options)
   return (JSON.parse(printed) as unknown[][]).map(([first]) => first)
 }
 
@@ -371,10 +371,10 @@ test.each(SCHEMA_FORMATS)('DuckDB sums a week of %s with one glob', async (forma
 })
 
 test.each(['csv', 'tsv'])('DuckDB finds the quotes of a late cell in %s', async (extension) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const stdin = `${'{"sku":"A"}\n'.repeat(25_000)}{"sku":"red; large,\\tnew"}\n`
   await runCommand(Append, [dir], { stdin })
-  const file = join(temporaryFolder(), `fields.${extension}`)
+  const file = join(temporaryDir(), `fields.${extension}`)
   await runCommand(Export, [dir, '--value-as=decoded', '-o', file])
   expect(query(`SELECT max("value.sku") FROM '${file}'`)).toEqual(['red; large,\tnew'])
 })

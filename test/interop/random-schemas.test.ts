@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { parseJsonExact } from '../../src/base/text/exact-json.ts'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { EXHAUSTIVE, SEED } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -33,14 +33,14 @@ test.each([
 ])(
   "kafkats and Python's library of %s read each other's random records",
   async (format, file) => {
-    const root = temporaryFolder()
-    const words = ['-B', join(HERE, 'judge.py'), format, root, `${SEED}`, `${SCHEMAS}`]
+    const logDir = temporaryDir()
+    const words = ['-B', join(HERE, 'judge.py'), format, logDir, `${SEED}`, `${SCHEMAS}`]
     const judge = (...more: string[]) =>
       execFileSync(python, [...words, ...more], { encoding: 'utf8', stdio: 'pipe' })
     judge()
     let count = 0
     for (let number = 0; number < SCHEMAS; number++) {
-      const at = (name: string) => join(root, `${number}`, name)
+      const at = (name: string) => join(logDir, `${number}`, name)
       const schema = `--value-schema=${at(file)}`
       const records = JSON.parse(readFileSync(at('records.json'), 'utf8')) as Record<
         'hex' | 'printed' | 'native',

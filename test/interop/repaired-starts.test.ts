@@ -6,7 +6,7 @@ import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
 import { isBackupPointer } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -21,7 +21,7 @@ async function consume(): Promise<number[]> {
 }
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), { brokers: 1 })
+  cluster = await KafkaCluster.start(temporaryDir(), { brokers: 1 })
   clients = await KafkaOracle.start('KafkaClients')
 }, 400_000)
 
@@ -40,12 +40,12 @@ test('Kafka serves a salvage from its log start, and keeps the pointer to a back
   ) as [string, string]
   const offsets = (await succeeds(Read, source, '--template=%o\n')).trim().split('\n').map(Number)
   copyFileSync(join(dir, 'partition.metadata'), join(source, 'partition.metadata'))
-  const saved = join(temporaryFolder(), 'trimmed-0')
+  const saved = join(temporaryDir(), 'trimmed-0')
   await succeeds(Recover, source, '--salvage', saved)
   rmSync(dir, { recursive: true })
   renameSync(saved, dir)
   await succeeds(Recover, dir)
-  await succeeds(Erase, dir, '--offset=200', `--backup-dir=${temporaryFolder()}`)
+  await succeeds(Erase, dir, '--offset=200', `--backup-dir=${temporaryDir()}`)
   await kafka.start()
   expect(offsets[0]).toBe(137)
   expect(await consume()).toEqual(offsets.filter((offset) => offset !== 200))

@@ -1,7 +1,7 @@
 import { Kafka, logLevel, type Message, Partitioners } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -17,7 +17,7 @@ function failedOrder(id: number): Message & { readonly key: string; readonly val
 }
 
 test('another client finds exactly the selected committed records after a replay in Kafka', async () => {
-  const broker = await KafkaBroker.format(temporaryFolder(), {
+  const broker = await KafkaBroker.format(temporaryDir(), {
     settings: ['auto.create.topics.enable=false', 'group.initial.rebalance.delay.ms=0'],
   })
   onTestFinished(() => broker.kill())

@@ -6,7 +6,7 @@ import { beforeAll, expect, it } from 'vitest'
 import Report from '../../src/commands/report.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** The page of `report` in Debian's Chromium. */
 
@@ -38,16 +38,16 @@ Promise.all(${JSON.stringify(WIDTHS)}.map(open)).then((found) => { document.body
 
 it.each(['broker-4.1.0', 'damaged/flip-mid-segment/before'])(
   'the page of %s fits a phone and a wide screen',
-  async (root) => {
-    const folder = temporaryFolder()
-    const page = join(folder, 'report.html')
-    await runCommand(Report, [join(FIXTURES, root), '--html', page, '--samples', '3'])
-    writeFileSync(join(folder, 'probe.html'), PROBE)
+  async (logDir) => {
+    const dir = temporaryDir()
+    const page = join(dir, 'report.html')
+    await runCommand(Report, [join(FIXTURES, logDir), '--html', page, '--samples', '3'])
+    writeFileSync(join(dir, 'probe.html'), PROBE)
     const { stdout } = await promisify(execFile)('chromium', [
       ...['--headless=new', '--no-sandbox', '--disable-gpu', '--virtual-time-budget=10000'],
       // The probe may look into the page, which is a file too.
-      ...['--disable-web-security', `--user-data-dir=${join(folder, 'profile')}`],
-      ...['--dump-dom', `file://${join(folder, 'probe.html')}`],
+      ...['--disable-web-security', `--user-data-dir=${join(dir, 'profile')}`],
+      ...['--dump-dom', `file://${join(dir, 'probe.html')}`],
     ])
     const [, found = ''] = /<body>(.*)<\/body>/s.exec(stdout) ?? []
     expect(JSON.parse(found)).toEqual(

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Groups from '../../src/commands/groups.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { classPath } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -20,8 +20,8 @@ const FIELDS = ['plain', '"a,b"', '"say ""hi"" "', '"a;b;c;d"', '"größe-組"']
 const DAY_MS = 86_400_000
 const TIMEOUT_MS = 120_000
 
-const folder = temporaryFolder()
-const copy = join(folder, 'copy')
+const dir = temporaryDir()
+const copy = join(dir, 'copy')
 let cluster: KafkaCluster
 
 async function kafka(...flags: string[]): Promise<string> {
@@ -38,14 +38,14 @@ async function kafka(...flags: string[]): Promise<string> {
   ).stdout
 }
 
-async function ours(root: string, ...flags: string[]): Promise<string> {
-  const run = await runCommand(Groups, [root, '--reset-offsets', '--export', ...flags])
+async function ours(logDir: string, ...flags: string[]): Promise<string> {
+  const run = await runCommand(Groups, [logDir, '--reset-offsets', '--export', ...flags])
   expect(run.exitStatus, run.output).toBe(0)
   return run.stdout
 }
 
 function fromFile(text: string): string[] {
-  const path = join(folder, 'offsets.csv')
+  const path = join(dir, 'offsets.csv')
   writeFileSync(path, text)
   return ['--from-file', path]
 }
@@ -63,7 +63,7 @@ const ofAllGroups = (offsetOf: (index: number) => number): string =>
   FIELDS.map((field, i) => `${field},events,0,${offsetOf(i)}\n`).join('')
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(folder, {
+  cluster = await KafkaCluster.start(dir, {
     brokers: 1,
     settings: ['offsets.topic.num.partitions=3'],
   })

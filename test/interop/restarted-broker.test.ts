@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { runCommand } from '../support/run-command.ts'
 
 test('the last record reads rightly after a restart of Kafka between two records', async () => {
-  const broker = await KafkaBroker.format(temporaryFolder())
+  const broker = await KafkaBroker.format(temporaryDir())
   const dir = join(broker.root, 't-0')
   const last = () => runCommand(Read, [dir, '--last=1', '--template=%s'])
   for (const value of ['a', 'b']) {

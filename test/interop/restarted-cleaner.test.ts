@@ -12,7 +12,7 @@ import {
   snapshotFileName,
 } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { kafkaOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -35,7 +35,7 @@ const configsWith = (lagMs: number) =>
   }).map(([name, value]) => ({ name, value }))
 
 test('verify and read accuse no restarted Kafka while it compacts', async () => {
-  const broker = await KafkaBroker.format(temporaryFolder(), { settings: SETTINGS })
+  const broker = await KafkaBroker.format(temporaryDir(), { settings: SETTINGS })
   atEndOfTest(() => broker.kill())
   const dir = join(broker.root, 't-0')
   const kafka = kafkaOf({ bootstrapServers: [broker.bootstrap] })

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import Groups from '../../src/commands/groups.ts'
 import Mirror from '../../src/commands/mirror.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { killedAfter } from '../support/killed-after.ts'
@@ -28,22 +28,22 @@ let archive: string
 let expected: Record<string, string[]>
 
 beforeAll(async () => {
-  const folder = temporaryFolder()
-  source = await KafkaBroker.format(folder, {
+  const dir = temporaryDir()
+  source = await KafkaBroker.format(dir, {
     settings: [...CLEANER, 'log.initial.task.delay.ms=86400000'],
   })
   await source.start()
   await librdkafka('fill', source.bootstrap)
   expected = JSON.parse(await librdkafka('read', source.bootstrap)) as typeof expected
   await runCommand(Mirror, [
-    join(folder, 'mirror'),
+    join(dir, 'mirror'),
     '--bootstrap-server',
     source.bootstrap,
     '--once',
     '--keep=0',
   ])
-  archive = join(folder, 'mirror.tar.gz')
-  await run('tar', ['-czf', archive, '-C', folder, 'mirror'])
+  archive = join(dir, 'mirror.tar.gz')
+  await run('tar', ['-czf', archive, '-C', dir, 'mirror'])
   await source.stop()
 }, 600_000)
 
@@ -60,7 +60,7 @@ test.each([
       'log.initial.task.delay.ms=0',
       'log.retention.check.interval.ms=200',
     ]
-    const kafka = await KafkaBroker.format(temporaryFolder(), { settings })
+    const kafka = await KafkaBroker.format(temporaryDir(), { settings })
     onTestFinished(() => kafka.kill())
     await kafka.start()
     const target = clusterAt(kafka.bootstrap)

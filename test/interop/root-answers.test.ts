@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterEach, expect, it, test } from 'vitest'
 import { livePartitions } from '../../src/sources/locate/nodes.ts'
 import { walkToEnd } from '../../src/sources/operation.ts'
-import { groupsOf } from '../../src/operations/summary/groups.ts'
-import { topicsOf, type TopicsOfRoot } from '../../src/operations/summary/topics.ts'
+import { readNodeGroups } from '../../src/operations/summary/groups.ts'
+import { summarizeTopics, type NodeTopics } from '../../src/operations/summary/topics.ts'
 import { transactionState } from '../../src/operations/summary/transactions.ts'
 import { transactionalIdsOf } from '../../src/operations/summary/transactional-ids.ts'
 import { DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST } from '../../src/protocol/messages/describe-share-group-offsets-request.ts'
@@ -19,14 +19,14 @@ import { part } from '../support/part.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /**
  * `topics`, `groups` and `transactions` against what a broker of Kafka, started on a copy of the same root, answers to the Java
  * admin client. `KAFKATS_ROOT` names another root, and `KAFKATS_ROOT_RELEASE` the release of its broker.
  */
 const { KAFKATS_ROOT: OTHER, KAFKATS_ROOT_RELEASE } = process.env
-const ROOTS: readonly (readonly [release: string | undefined, root: string])[] =
+const ROOTS: readonly (readonly [release: string | undefined, logDir: string])[] =
   OTHER === undefined
     ? [
         ['4.1.0', join(FIXTURES, 'broker-4.1.0')],
@@ -36,9 +36,9 @@ const ROOTS: readonly (readonly [release: string | undefined, root: string])[] =
 
 /** The log directory of a release in `fixtures/versions`. */
 function unpacked(release: string): string {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(FIXTURES, `versions/${release}.tar.gz`), '-C', folder])
-  return join(folder, release, 'clean')
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(FIXTURES, `versions/${release}.tar.gz`), '-C', dir])
+  return join(dir, release, 'clean')
 }
 
 /** The directories are old; nothing of them may expire, transactions neither. */
@@ -55,8 +55,8 @@ afterEach(async () => {
   await broker?.stop()
 })
 
-function topicsIn(root: string): TopicsOfRoot['topics'] {
-  const walk = topicsOf(sourceAt([root]).node(), { count: false, internal: true })
+function topicsIn(logDir: string): NodeTopics['topics'] {
+  const walk = summarizeTopics(sourceAt([logDir]).node(), { count: false, internal: true })
   for (;;) {
     const step = walk.next()
     if (step.done === true) return step.value.topics
@@ -66,11 +66,11 @@ function topicsIn(root: string): TopicsOfRoot['topics'] {
 test.each(part(ROOTS, 2))(
   'a root of %s says of itself what its broker says',
   async (release, dir) => {
-    const folder = temporaryFolder()
-    const root = join(folder, 'data')
-    cpSync(dir, root, { recursive: true })
+    const directory = temporaryDir()
+    const logDir = join(directory, 'data')
+    cpSync(dir, logDir, { recursive: true })
     const path = sourceAt([dir]).node()
-    const { groups, errors } = await walkToEnd(groupsOf(path, 0n))
+    const { groups, errors } = await walkToEnd(readNodeGroups(path, 0n))
     expect(errors).toEqual([])
     const partitions = livePartitions(path).filter(({ topic }) => topic !== '__cluster_metadata')
     const ids = partitions
@@ -125,7 +125,7 @@ test.each(part(ROOTS, 2))(
       ),
       open: Object.fromEntries(open) as unknown,
     }
-    broker = await KafkaBroker.over(folder, root, release, { settings: SETTINGS })
+    broker = await KafkaBroker.over(directory, logDir, release, { settings: SETTINGS })
     await broker.start()
     admin = await KafkaOracle.start('RootAnswers')
     const answers = await admin.ask({ cmd: 'ask', bootstrap: broker.bootstrap })
@@ -139,13 +139,13 @@ test.each(part(ROOTS, 2))(
 )
 
 it('a share group is where its broker says, with the same lag', async () => {
-  const folder = temporaryFolder()
-  const root = join(folder, 'data')
-  cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
-  const group = (await walkToEnd(groupsOf(sourceAt([root]).node(), 0n))).groups.find(
+  const dir = temporaryDir()
+  const logDir = join(dir, 'data')
+  cpSync(join(FIXTURES, 'share-groups'), logDir, { recursive: true })
+  const group = (await walkToEnd(readNodeGroups(sourceAt([logDir]).node(), 0n))).groups.find(
     ({ type }) => type === 'Share',
   )
-  broker = await KafkaBroker.over(folder, root, '4.4.0', { settings: SETTINGS })
+  broker = await KafkaBroker.over(dir, logDir, '4.4.0', { settings: SETTINGS })
   await broker.start()
   const client = await RawClient.connect(Number(broker.bootstrap.split(':')[1]))
   const messages = {

@@ -17,12 +17,12 @@ const EXPORT_COUNT = 50
 const PAUSE_MS = 6000
 
 test('read-only commands are right while Kafka rolls, deletes and compacts segments', async () => {
-  const { folder } = await busyKafka()
+  const { folder: dir } = await busyKafka()
   const run = (line: string) => {
     const [command = '', ...flags] = line
       .split(' ')
-      .map((word) => (word === 'OUT' ? join(folder, 'report.html') : word))
-    return runBin([command, join(folder, 'data'), ...flags])
+      .map((word) => (word === 'OUT' ? join(dir, 'report.html') : word))
+    return runBin([command, join(dir, 'data'), ...flags])
   }
   for (const line of LINES) {
     const { exitStatus, stderr } = await run(line)

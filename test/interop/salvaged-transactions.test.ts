@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import Recover from '../../src/commands/recover.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { hole, makeHoles } from '../support/folders/holes.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { SEED } from '../support/part.ts'
@@ -34,7 +34,7 @@ async function consume(topic: string): Promise<number[]> {
 }
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), { brokers: 1 })
+  cluster = await KafkaCluster.start(temporaryDir(), { brokers: 1 })
   clients = await KafkaOracle.start('KafkaClients')
   const kafka = cluster.broker(1)
   for (const { topic } of HOLES) await cluster.createTopic(topic, [[1]], { 'retention.ms': '-1' })
@@ -44,7 +44,7 @@ beforeAll(async () => {
     const [damaged, dir] = [copyFixture('broker-4.1.0/payments-0'), join(kafka.root, `${topic}-0`)]
     survivors.set(topic, makeHoles(damaged, [made]))
     copyFileSync(join(dir, 'partition.metadata'), join(damaged, 'partition.metadata'))
-    const saved = join(temporaryFolder(), `${topic}-0`)
+    const saved = join(temporaryDir(), `${topic}-0`)
     await succeeds(Recover, damaged, '--salvage', saved)
     rmSync(dir, { recursive: true })
     renameSync(saved, dir)

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { logDifference } from '../support/folders/log-difference.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { Member } from '../support/kafka/member.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
@@ -54,23 +54,23 @@ function serverSettings(store: string, { certFile }: Certificate): readonly stri
 }
 
 beforeAll(async () => {
-  const folder = temporaryFolder()
-  certificate = makeCertificate(folder)
+  const dir = temporaryDir()
+  certificate = makeCertificate(dir)
   const [store, password, users] = ['store.pem', 'password', 'users'].map((name) =>
-    join(folder, name),
+    join(dir, name),
   ) as [string, string, string]
   writeFileSync(store, Buffer.concat([certificate.key, certificate.cert]))
   writeFileSync(password, 'broker\n')
   writeFileSync(users, 'eve:eve\n')
   const settings = serverSettings(store, certificate)
   ;[cluster, clients] = await Promise.all([
-    KafkaCluster.start(folder, {
+    KafkaCluster.start(dir, {
       ...{ controllers: 1, brokers: 1, settings, listener: 'INSIDE' },
       users: ['broker', 'admin', 'ada', 'bob'],
     }),
     KafkaOracle.start('KafkaClients'),
   ])
-  member = await Member.start(cluster, KAFKATS, join(folder, String(KAFKATS)), [
+  member = await Member.start(cluster, KAFKATS, join(dir, String(KAFKATS)), [
     ...['--tls-cert', certificate.certFile, '--tls-key', certificate.keyFile],
     ...['--tls-ca', certificate.certFile, '--sasl-users', users],
     ...['--sasl-user', 'broker', '--sasl-password-file', password],
@@ -140,8 +140,8 @@ test.each(['led', 'followed'])(
     expect(sent).toMatchObject({ ok: true, offsets: [0, 1] })
     const read = await as('ada', { cmd: 'consume', topic })
     expect(read).toMatchObject({ ok: true, records })
-    const [mine, theirs] = [member.root, cluster.broker(KAFKA).root].map((root) =>
-      join(root, `${topic}-0`),
+    const [mine, theirs] = [member.root, cluster.broker(KAFKA).root].map((logDir) =>
+      join(logDir, `${topic}-0`),
     ) as [string, string]
     for (const end = Date.now() + 30_000; Date.now() < end; await sleep(200)) {
       if (logDifference(mine, theirs) === undefined) break
@@ -181,9 +181,9 @@ test('who has no rights gets the answers of Kafka, whatever the request', async 
 }, 120_000)
 
 test('the server.properties of the Kafka broker lets another one of kafkats in', async () => {
-  const [id, folder] = [3, temporaryFolder()]
-  const root = join(folder, 'data')
-  const other = await Member.startLike(cluster, KAFKA, { id, folder, roots: [root] })
+  const [id, dir] = [3, temporaryDir()]
+  const logDir = join(dir, 'data')
+  const other = await Member.startLike(cluster, KAFKA, { id, folder: dir, roots: [logDir] })
   try {
     const admin = adminOf(other)
     await admin.connect()
@@ -193,7 +193,7 @@ test('the server.properties of the Kafka broker lets another one of kafkats in',
     const records = [{ key: null, value: 'YQ==' }]
     const send = { cmd: 'send', topic: 'configured', producer: 'admin', records }
     expect(await as('admin', send)).toMatchObject({ ok: true, offsets: [0] })
-    const [mine, theirs] = [root, cluster.broker(KAFKA).root].map((each) =>
+    const [mine, theirs] = [logDir, cluster.broker(KAFKA).root].map((each) =>
       join(each, 'configured-0'),
     ) as [string, string]
     const difference = (): string | undefined => logDifference(mine, theirs)

@@ -10,8 +10,8 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
-import { uuidText } from '../../src/base/bytes/uuid.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { hyphenatedUuid } from '../../src/base/bytes/uuid.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { skipProxyOnLoopback } from '../support/loopback.ts'
@@ -75,7 +75,7 @@ async function registry(stored: Stored[]): Promise<string> {
       const schema = isProtobuf
         ? readFileSync(join(HERE, 'serializers/envelope.proto'), 'utf8')
         : sent.schema
-      const guid = uuidText(createHash('md5').update(schema).digest())
+      const guid = hyphenatedUuid(createHash('md5').update(schema).digest())
       const id = stored.length + 1
       stored.push({ ...sent, subject: kind ?? '', version: id, id, guid, schema })
       respond(stored.at(-1))
@@ -105,18 +105,18 @@ test.each([
       decoder,
     ])
     expect(written.stdout).toContain('__value_schema_id')
-    const root = temporaryFolder()
-    const orders = join(root, 'orders-0')
+    const logDir = temporaryDir()
+    const orders = join(logDir, 'orders-0')
     await runCommand(Append, [orders, '--input', 'ndjson'], { stdin: written.stdout })
     const read = [orders, '--value-decoder', decoder, '--template', '%s\\n']
     const expected = `${[...values, ...values].join('\n')}\n`
     expect((await runCommand(Read, [...read, '--schema-registry', url])).output).toBe(expected)
 
     const stdin = stored.map((each) => JSON.stringify({ ...each, guid: undefined })).join('\n')
-    await runCommand(Append, [join(root, '_schemas-0')], { stdin })
+    await runCommand(Append, [join(logDir, '_schemas-0')], { stdin })
     expect((await runCommand(Read, read)).output).toBe(expected)
     const typed = ['--value-decoder', decoder, '-n', '1']
-    const run = await runCommand(Export, [orders, ...typed, '-o', join(root, 'orders.parquet')])
+    const run = await runCommand(Export, [orders, ...typed, '-o', join(logDir, 'orders.parquet')])
     expect([run.exitStatus, run.stderr]).toEqual([0, decoder === 'avro' ? DEBEZIUM_NOTE : ''])
   },
 )

@@ -17,7 +17,7 @@ import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
@@ -25,7 +25,7 @@ import { runCommand } from '../support/run-command.ts'
 
 /** Tries each writing command on one log directory. `own` and `prices` are in it, and `other` is a partition of the other disk. */
 async function tryWriters(dir: string, own: string, prices: string, other: string): Promise<void> {
-  const csv = join(temporaryFolder(), 'records.csv')
+  const csv = join(temporaryDir(), 'records.csv')
   writeFileSync(csv, 'key,value\nk,imported\n')
   const twin = join(dir, basename(other))
   const refused = [
@@ -104,7 +104,7 @@ test('Kafka starts with every record on a node of which each command has written
     join(first, 'orders-0'),
   )
 
-  const kafka = await KafkaBroker.over(temporaryFolder(), first, undefined, {
+  const kafka = await KafkaBroker.over(temporaryDir(), first, undefined, {
     // The records may be older than retention.ms by now.
     settings: [
       `log.dirs=${first},${second}`,

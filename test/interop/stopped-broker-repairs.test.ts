@@ -8,7 +8,7 @@ import Read from '../../src/commands/read.ts'
 import Verify from '../../src/commands/verify.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { batchesOf } from '../support/folders/log-difference.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -40,7 +40,7 @@ let cluster: KafkaCluster
 let clients: KafkaOracle
 let consumers: KafkaOracle
 let bootstrap: string
-let root: string
+let logDir: string
 const before = new Map<string, Consumed>()
 
 /** Every group has read all 10 records of `events`, and is reset in one way. `TIME` stands for the time of the first of the two that follow. */
@@ -149,7 +149,7 @@ async function writeEverything(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), {
+  cluster = await KafkaCluster.start(temporaryDir(), {
     brokers: 2,
     idle: [2],
     settings: SETTINGS,
@@ -160,17 +160,17 @@ beforeAll(async () => {
   ]
   const kafka = cluster.broker(1)
   bootstrap = cluster.brokers[0]?.address ?? ''
-  root = kafka.root
+  logDir = kafka.root
   await writeEverything()
   const time = String((await consume('events')).records[10]?.timestamp)
   await kafka.stop()
   for (const topic of TOPICS)
-    await succeeds(Erase, join(root, `${topic}-0`), '--key', SECRET, '--no-backup')
+    await succeeds(Erase, join(logDir, `${topic}-0`), '--key', SECRET, '--no-backup')
   for (const { group, flags } of RESETS) {
     const goal = flags.map((flag) => (flag === 'TIME' ? time : flag))
     await succeeds(
       Groups,
-      root,
+      logDir,
       '--group',
       group,
       '--reset-offsets',
@@ -180,7 +180,7 @@ beforeAll(async () => {
       '--execute',
     )
   }
-  await succeeds(Verify, root, '--deep', '--fail-on', 'warning')
+  await succeeds(Verify, logDir, '--deep', '--fail-on', 'warning')
   await kafka.start()
   await cluster.broker(2).start()
 }, 500_000)
@@ -193,7 +193,7 @@ afterAll(async () => {
 
 describe.each(TOPICS)('after erase in a topic with %s', (topic) => {
   test('the erased bytes are in no file, compressed or not', async () => {
-    const dir = join(root, `${topic}-0`)
+    const dir = join(logDir, `${topic}-0`)
     expect(readdirSync(dir).filter((name) => name.endsWith('.log')).length).toBeGreaterThan(1)
     for (const name of readdirSync(dir))
       expect(readFileSync(join(dir, name)).includes(SECRET), name).toBe(false)

@@ -5,7 +5,7 @@ import { beforeAll, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 type Bytes = string | null
 type Row = readonly [
@@ -17,7 +17,7 @@ type Row = readonly [
   headers: readonly (readonly [Bytes, Bytes])[],
 ]
 
-const folder = fileURLToPath(new URL('.', import.meta.url))
+const dir = fileURLToPath(new URL('.', import.meta.url))
 const TIME = 1767225600123
 
 /** Texts that programs take for something else. */
@@ -43,10 +43,10 @@ let rows: Row[]
 let found: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>>
 
 beforeAll(async () => {
-  const requirements = join(folder, 'tables/requirements.txt')
-  const setup = [join(folder, 'clients/setup-python.sh'), '', requirements]
+  const requirements = join(dir, 'tables/requirements.txt')
+  const setup = [join(dir, 'clients/setup-python.sh'), '', requirements]
   const python = execFileSync('bash', setup, { encoding: 'utf8' }).trim()
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const headers = [
     ['trace-id', '0ff'],
     ['trace-id', ''],
@@ -62,15 +62,15 @@ beforeAll(async () => {
       rows.push([partition, offset, timestamp, hex(key), hex(value), pairs])
       return JSON.stringify({ key, value, timestamp, headers: own })
     })
-    const argv = [join(root, `orders-${partition}`), '--input', 'ndjson']
+    const argv = [join(logDir, `orders-${partition}`), '--input', 'ndjson']
     await runCommand(Append, argv, { stdin: lines.join('\n') })
   }
-  const paths = FILES.map((name) => join(root, `out.${name}`))
+  const paths = FILES.map((name) => join(logDir, `out.${name}`))
   for (const path of paths) {
-    const run = await runCommand(Export, [root, '--output', path])
+    const run = await runCommand(Export, [logDir, '--output', path])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
   }
-  const script = join(folder, 'tables/read_tables.py')
+  const script = join(dir, 'tables/read_tables.py')
   const byPath = JSON.parse(
     execFileSync(python, [script, ...paths], { encoding: 'utf8' }),
   ) as object

@@ -6,7 +6,7 @@ import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { classPath } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -24,7 +24,7 @@ const linesOf = (value: string, separator = ':'): string =>
   Array.from({ length: KEY_COUNT }, (_, n) => `kündin-${n}${separator}${value}\n`).join('')
 
 test('append, import and copy put each key where the producers of a topic in Kafka put it', async () => {
-  const broker = await KafkaBroker.format(temporaryFolder(), { settings: ['num.partitions=7'] })
+  const broker = await KafkaBroker.format(temporaryDir(), { settings: ['num.partitions=7'] })
   onTestFinished(() => broker.kill())
   await broker.start()
   const { bootstrap } = broker
@@ -50,7 +50,7 @@ test('append, import and copy put each key where the producers of a topic in Kaf
     if (topic === 'java') execFileSync('java', [...tool, ...ofJava], { input, stdio: 'pipe' })
     else execFileSync('kcat', ofKcat, { input })
   }
-  const source = join(temporaryFolder(), 'dlq-0')
+  const source = join(temporaryDir(), 'dlq-0')
   await runCommand(Append, [source, '-K:'], { stdin: linesOf('copied') })
 
   for (const topic of PRODUCERS) {

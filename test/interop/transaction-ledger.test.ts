@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import Read from '../../src/commands/read.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { SEED } from '../support/part.ts'
@@ -29,7 +29,7 @@ test('a read of a killed node gives what its consumers get once Kafka has aborte
   const before = await read(...disks)
   expect(before).toHaveLength(entries.filter(({ outcome }) => outcome === 'committed').length)
 
-  const kafka = await KafkaBroker.over(temporaryFolder(), disks[0], undefined, {
+  const kafka = await KafkaBroker.over(temporaryDir(), disks[0], undefined, {
     settings: [`log.dirs=${disks.join()}`],
   })
   const clients = await KafkaOracle.start('KafkaClients')

@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { devBundle } from '../../scripts/dev-bundle.js'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** Jest runs the example of docs/test-broker.md, the tests of realm.jest.ts and those of commonjs.jest.cjs, over the bundled library. */
 
@@ -15,7 +15,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const IMPORTED_TS = /\/src\/([^"\n]*)\.ts"/g
 
 async function project(): Promise<string> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const add = (path: string, text: string): void => {
     mkdirSync(join(dir, dirname(path)), { recursive: true })
     writeFileSync(join(dir, path), text)

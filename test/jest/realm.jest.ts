@@ -18,7 +18,7 @@ import { startBroker } from '../../src/server/index.ts'
  * an instance of `Error`.
  */
 
-const folder = (): string => mkdtempSync(join(tmpdir(), 'kafkats-jest-'))
+const directory = (): string => mkdtempSync(join(tmpdir(), 'kafkats-jest-'))
 
 function thrownBy(act: () => void): unknown {
   try {
@@ -38,7 +38,7 @@ test('Jest has the trap that this file is about', () => {
 
 describe('the file system', () => {
   test('knows an existing directory, a missing file and a taken name by their codes', () => {
-    const dir = folder()
+    const dir = directory()
     diskFileSystem.makeDirectory(dir)
     diskFileSystem.makeDirectory(join(dir, 'a', 'b'))
     diskFileSystem.remove(join(dir, 'none'))
@@ -53,7 +53,7 @@ describe('the file system', () => {
 
 describe('a log', () => {
   test('opens again, and only once at a time', () => {
-    const dir = join(folder(), 'orders-0')
+    const dir = join(directory(), 'orders-0')
     for (const expected of [0n, 1n]) {
       const log = Log.open(dir)
       const builder = new BatchBuilder()
@@ -76,7 +76,7 @@ describe('a log', () => {
 })
 
 test('a broker starts in an existing directory, and again', async () => {
-  const dir = folder()
+  const dir = directory()
   for (let round = 0; round < 2; round++) {
     const broker = await startBroker({ dir, topics: { orders: { partitions: 1 } } })
     expect(broker.address.port).toBeGreaterThan(0)

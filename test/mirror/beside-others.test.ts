@@ -4,12 +4,12 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import Verify from '../../src/commands/verify.ts'
 import { StorageIoError } from '../../src/base/errors.ts'
 import { earlierTopics } from '../../src/internal-topics/placement/mirror-directory.ts'
-import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
+import { readLeases, writeLease } from '../../src/internal-topics/placement/mirror-holds.ts'
 import { OFFSET_DELETE_REQUEST } from '../../src/protocol/messages/offset-delete-request.ts'
 import { OFFSET_DELETE_RESPONSE } from '../../src/protocol/messages/offset-delete-response.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
-import { folderBytes } from '../support/folders/repaired.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirBytes } from '../support/folders/repaired.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf, put } from '../support/follower.ts'
 import { once } from '../support/mirrored.ts'
 import { newTarget, offsetsIn, recordsIn } from '../support/restore.ts'
@@ -19,32 +19,32 @@ import { connected } from '../support/server/served.ts'
 const VALUES = ['a', 'b', 'c']
 const SMALL = { brokerConfig: { 'offsets.topic.num.partitions': '1' } }
 
-const valuesIn = async (root: string) =>
-  (await recordsIn(root, '--topic', 't')).map(({ value }) => value)
-const holdsIn = (root: string) => readdirSync(root).filter((name) => name.includes('-hold-'))
+const valuesIn = async (logDir: string) =>
+  (await recordsIn(logDir, '--topic', 't')).map(({ value }) => value)
+const holdsIn = (logDir: string) => readdirSync(logDir).filter((name) => name.includes('-hold-'))
 
 /** A mirror of the topic `t`, of which the group `g` has read one record. */
 async function mirrored(keepMs: number) {
   const live = await newTarget({ ...SMALL, topics: { t: {} } })
   await put(live.bootstrap, VALUES)
   await live.commit('g', 1n)
-  const { root } = await once(live.broker, temporaryFolder(), { keepMs })
+  const { root: logDir } = await once(live.broker, temporaryDir(), { keepMs })
   const lose = async (how: string) =>
     how === 'purged'
       ? live.purge('3')
       : (await adminOf(live.bootstrap)).deleteTopics({ topics: ['t'] })
-  return { live, root, lose }
+  return { live, root: logDir, lose }
 }
 
 async function interruptRestore(
   target: Awaited<ReturnType<typeof newTarget>>,
-  root: string,
+  logDir: string,
   api: 'Produce' | 'OffsetCommit',
 ) {
   const hook = target.broker.intercept(api, () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
-  const { exitStatus, stderr } = await target.restore(root)
+  const { exitStatus, stderr } = await target.restore(logDir)
   expect(exitStatus).toBe(1)
-  expect(stderr).toContain(`remove ${readHolds(root).holds[0]?.path}`)
+  expect(stderr).toContain(`remove ${readLeases(logDir).leases[0]?.path}`)
   hook.remove()
 }
 
@@ -57,31 +57,31 @@ describe('a restore', () => {
   ] as const)(
     'of a %s topic, kept for %d, continues after a failed %s',
     async (how, keepMs, api) => {
-      const { live, root, lose } = await mirrored(keepMs)
+      const { live, root: logDir, lose } = await mirrored(keepMs)
       await lose(how)
-      await interruptRestore(live, root, api)
-      await expect(once(live.broker, root)).rejects.toThrow('until the restore has finished')
-      expect((await live.restore(root)).exitStatus).toBe(0)
-      await once(live.broker, root)
-      expect((await live.restore(root)).exitStatus).toBe(0)
-      expect([await live.values(), await valuesIn(root), holdsIn(root)]).toEqual([
+      await interruptRestore(live, logDir, api)
+      await expect(once(live.broker, logDir)).rejects.toThrow('until the restore has finished')
+      expect((await live.restore(logDir)).exitStatus).toBe(0)
+      await once(live.broker, logDir)
+      expect((await live.restore(logDir)).exitStatus).toBe(0)
+      expect([await live.values(), await valuesIn(logDir), holdsIn(logDir)]).toEqual([
         VALUES,
         VALUES,
         [],
       ])
-      expect(await offsetsIn(root)).toMatchObject([{ offset: how === 'purged' ? 4 : 1 }])
-      const earlier = earlierTopics(diskFileSystem, root, 't').map((dir) => join(root, dir))
+      expect(await offsetsIn(logDir)).toMatchObject([{ offset: how === 'purged' ? 4 : 1 }])
+      const earlier = earlierTopics(diskFileSystem, logDir, 't').map((dir) => join(logDir, dir))
       expect(await Promise.all(earlier.map(valuesIn))).toEqual(keepMs === 0 ? [] : [VALUES])
-      for (const dir of [root, ...earlier])
+      for (const dir of [logDir, ...earlier])
         expect((await runCommand(Verify, [dir, '--deep'])).exitStatus).toBe(0)
     },
   )
 
   it.each(['deleted', 'purged'])('of a %s topic works while the mirror runs', async (how) => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     const stop = new AbortController()
     const notes: string[] = []
-    const running = once(live.broker, root, {
+    const running = once(live.broker, logDir, {
       once: false,
       signal: stop.signal,
       refreshMs: 20,
@@ -91,121 +91,123 @@ describe('a restore', () => {
     live.broker.intercept('Produce', async () => {
       await expect.poll(() => notes.join()).toContain('until the restore has finished')
     })
-    expect((await live.restore(root)).exitStatus).toBe(0)
+    expect((await live.restore(logDir)).exitStatus).toBe(0)
     await put(live.bootstrap, ['d'])
-    await expect.poll(() => valuesIn(root)).toEqual([...VALUES, 'd'])
+    await expect.poll(() => valuesIn(logDir)).toEqual([...VALUES, 'd'])
     stop.abort()
     await running
     expect(await live.values()).toEqual([...VALUES, 'd'])
   })
 
   it('into another cluster delays deletions, and no new records', async () => {
-    const { live, root } = await mirrored(0)
+    const { live, root: logDir } = await mirrored(0)
     const other = await newTarget(SMALL)
-    await interruptRestore(other, root, 'Produce')
+    await interruptRestore(other, logDir, 'Produce')
     await put(live.bootstrap, ['d'])
     await live.purge('2')
-    expect((await once(live.broker, root)).notes.join()).toContain(holdsIn(root)[0])
-    await other.restore(root)
-    await once(live.broker, root)
-    expect([await other.values(), await valuesIn(root)]).toEqual([
+    expect((await once(live.broker, logDir)).notes.join()).toContain(holdsIn(logDir)[0])
+    await other.restore(logDir)
+    await once(live.broker, logDir)
+    expect([await other.values(), await valuesIn(logDir)]).toEqual([
       [...VALUES, 'd'],
       ['c', 'd'],
     ])
   })
 
   it('holds nothing if it was refused, or has died before its first write', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     const wider = await newTarget({ topics: { t: { partitions: 2 } } })
-    expect([(await wider.restore(root)).exitStatus, holdsIn(root)]).toEqual([2, []])
+    expect([(await wider.restore(logDir)).exitStatus, holdsIn(logDir)]).toEqual([2, []])
     await lose('deleted')
-    await interruptRestore(live, root, 'Produce')
-    for (const hold of readHolds(root).holds)
-      writeHold({ ...hold, stage: 'planning', owner: { ...hold.owner, pid: 2 ** 30 } })
-    await once(live.broker, root)
-    expect(holdsIn(root)).toEqual([])
+    await interruptRestore(live, logDir, 'Produce')
+    for (const hold of readLeases(logDir).leases)
+      writeLease({ ...hold, stage: 'planning', owner: { ...hold.owner, pid: 2 ** 30 } })
+    await once(live.broker, logDir)
+    expect(holdsIn(logDir)).toEqual([])
   })
 
   it('that cannot continue is ended by one with --rename', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
-    await interruptRestore(live, root, 'Produce')
+    await interruptRestore(live, logDir, 'Produce')
     await put(live.bootstrap, ['other'])
-    expect((await live.restore(root)).stderr).toContain('--rename t=t-restored')
-    await live.restore(root, '--rename', 't=t-restored')
-    await once(live.broker, root)
-    expect([await live.values('t-restored'), await valuesIn(root)]).toEqual([VALUES, ['other']])
+    expect((await live.restore(logDir)).stderr).toContain('--rename t=t-restored')
+    await live.restore(logDir, '--rename', 't=t-restored')
+    await once(live.broker, logDir)
+    expect([await live.values('t-restored'), await valuesIn(logDir)]).toEqual([VALUES, ['other']])
   })
 
   it('that was abandoned holds the mirror for a week', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
-    await interruptRestore(live, root, 'Produce')
+    await interruptRestore(live, logDir, 'Produce')
     const after = (days: number, elsewhere = {}) => {
       const time = new Date(Date.now() - days * 86_400_000)
-      for (const hold of readHolds(root).holds) {
-        writeHold({ ...hold, owner: { ...hold.owner, ...elsewhere } })
+      for (const hold of readLeases(logDir).leases) {
+        writeLease({ ...hold, owner: { ...hold.owner, ...elsewhere } })
         utimesSync(hold.path, time, time)
       }
-      return once(live.broker, root)
+      return once(live.broker, logDir)
     }
     await expect(after(8)).rejects.toThrow('until the restore has finished')
     await expect(after(6, { host: 'another host' })).rejects.toThrow('until the restore')
     expect((await after(8)).notes.join()).toContain('no longer waits')
-    expect(await valuesIn(join(root, ...earlierTopics(diskFileSystem, root, 't')))).toEqual(VALUES)
+    expect(await valuesIn(join(logDir, ...earlierTopics(diskFileSystem, logDir, 't')))).toEqual(
+      VALUES,
+    )
   })
 
   it('fills the original topic again and again, and leaves a plain mirror as it was', async () => {
-    const { live, root } = await mirrored(0)
-    const before = folderBytes(root)
+    const { live, root: logDir } = await mirrored(0)
+    const before = dirBytes(logDir)
     for (const end of [3n, 6n]) {
       await live.commit('g', end)
       await live.purge('-1')
-      expect((await live.restore(root)).stdout).toContain('Restored 3 records')
+      expect((await live.restore(logDir)).stdout).toContain('Restored 3 records')
     }
-    expect(folderBytes(root)).toEqual(before)
+    expect(dirBytes(logDir)).toEqual(before)
   })
 
   it('works from a mirror that it cannot write to', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
     const open = diskFileSystem.open.bind(diskFileSystem)
     const spy = vi.spyOn(diskFileSystem, 'open').mockImplementation((path, mode) => {
-      if (path.startsWith(root) && mode !== 'read') throw new StorageIoError('read-only')
+      if (path.startsWith(logDir) && mode !== 'read') throw new StorageIoError('read-only')
       return open(path, mode)
     })
     onTestFinished(() => spy.mockRestore())
-    expect(await (await newTarget()).restore(root)).toMatchObject({ exitStatus: 0, stderr: '' })
-    const { exitStatus, stderr } = await live.restore(root)
+    expect(await (await newTarget()).restore(logDir)).toMatchObject({ exitStatus: 0, stderr: '' })
+    const { exitStatus, stderr } = await live.restore(logDir)
     expect(stderr).toContain('do not run the mirror')
     expect([exitStatus, await live.values()]).toEqual([0, VALUES])
   })
 
   it('that has left no hold is continued by the command in a note', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
-    await interruptRestore(live, root, 'Produce')
-    for (const name of holdsIn(root)) rmSync(join(root, name))
-    await once(live.broker, root)
-    const { stderr } = await live.restore(root)
+    await interruptRestore(live, logDir, 'Produce')
+    for (const name of holdsIn(logDir)) rmSync(join(logDir, name))
+    await once(live.broker, logDir)
+    const { stderr } = await live.restore(logDir)
     await live.restore(/restored, "kafkats restore '?(.+?)'? --boot/.exec(stderr)?.[1] ?? '')
     expect([await live.values(), await live.offsets()]).toEqual([VALUES, ['g 1']])
   })
 
   it('whose records were deleted again leaves the copy in place', async () => {
-    const { live, root, lose } = await mirrored(Infinity)
+    const { live, root: logDir, lose } = await mirrored(Infinity)
     await lose('purged')
-    await live.restore(root)
+    await live.restore(logDir)
     await live.purge('6')
-    await once(live.broker, root)
-    expect([await valuesIn(root), holdsIn(root)]).toEqual([VALUES, []])
+    await once(live.broker, logDir)
+    expect([await valuesIn(logDir), holdsIn(logDir)]).toEqual([VALUES, []])
   })
 })
 
 it('a broker deletes nothing that a mirror keeps', async () => {
-  const { root } = await mirrored(Infinity)
-  const copy = temporaryFolder()
-  cpSync(root, copy, { recursive: true })
+  const { root: logDir } = await mirrored(Infinity)
+  const copy = temporaryDir()
+  cpSync(logDir, copy, { recursive: true })
   rmSync(join(copy, 'kafkats-mirror.json'))
   const brokerConfig = {
     ...SMALL.brokerConfig,
@@ -213,13 +215,13 @@ it('a broker deletes nothing that a mirror keeps', async () => {
     'log.initial.task.delay.ms': '1',
     'log.retention.check.interval.ms': '1',
   }
-  const kept = await newTarget({ dir: root, brokerConfig })
+  const kept = await newTarget({ dir: logDir, brokerConfig })
   const ordinary = await newTarget({ dir: copy, brokerConfig })
   await expect.poll(() => ordinary.values()).toEqual([])
   await expect(kept.purge('3')).rejects.toThrow()
   await expect((await adminOf(kept.bootstrap)).deleteTopics({ topics: ['t'] })).rejects.toThrow()
   await kept.broker.close()
-  expect(await valuesIn(root)).toEqual(VALUES)
+  expect(await valuesIn(logDir)).toEqual(VALUES)
 })
 
 it('a broker neither compacts a keeping mirror nor loses its offsets', async () => {
@@ -232,17 +234,17 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
     VALUES.map((value) => ({ key: 'k', value, timestamp: Date.now() })),
   )
   await live.commit('g', 1n)
-  const { root } = await once(live.broker, temporaryFolder(), { keepMs: Infinity })
+  const { root: logDir } = await once(live.broker, temporaryDir(), { keepMs: Infinity })
   vi.useRealTimers()
-  const copy = temporaryFolder()
-  cpSync(root, copy, { recursive: true })
+  const copy = temporaryDir()
+  cpSync(logDir, copy, { recursive: true })
   rmSync(join(copy, 'kafkats-mirror.json'))
   const brokerConfig = {
     ...SMALL.brokerConfig,
     'log.cleaner.backoff.ms': '1',
     'offsets.retention.check.interval.ms': '1',
   }
-  const kept = await newTarget({ dir: root, brokerConfig })
+  const kept = await newTarget({ dir: logDir, brokerConfig })
   const ordinary = await newTarget({ dir: copy, brokerConfig })
   // A record that is a month younger closes the segment.
   for (const { broker } of [kept, ordinary]) await broker.seed('t', [{ key: 'k', value: 'd' }])
@@ -258,9 +260,9 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
 })
 
 it('a served mirror lets clients delete what they add, and applies no default retention to it', async () => {
-  const { root } = await mirrored(Infinity)
+  const { root: logDir } = await mirrored(Infinity)
   const kept = await newTarget({
-    dir: root,
+    dir: logDir,
     brokerConfig: {
       ...SMALL.brokerConfig,
       'log.retention.check.interval.ms': '10',
@@ -284,13 +286,13 @@ it('a served mirror lets clients delete what they add, and applies no default re
 })
 
 it('a second mirror is told of the first, and of a broker only if one serves the directory', async () => {
-  const { live, root } = await mirrored(0)
+  const { live, root: logDir } = await mirrored(0)
   const stop = new AbortController()
-  const running = once(live.broker, root, { once: false, signal: stop.signal })
-  await expect.poll(() => readdirSync(root)).toContain('.lock')
-  await expect(once(live.broker, root)).rejects.toThrow('a mirror is running on')
+  const running = once(live.broker, logDir, { once: false, signal: stop.signal })
+  await expect.poll(() => readdirSync(logDir)).toContain('.lock')
+  await expect(once(live.broker, logDir)).rejects.toThrow('a mirror is running on')
   stop.abort()
   await running
-  await newTarget({ ...SMALL, dir: root })
-  await expect(once(live.broker, root)).rejects.not.toThrow('a mirror is running on')
+  await newTarget({ ...SMALL, dir: logDir })
+  await expect(once(live.broker, logDir)).rejects.not.toThrow('a mirror is running on')
 })

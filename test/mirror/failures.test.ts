@@ -8,7 +8,7 @@ import Mirror from '../../src/commands/mirror.ts'
 import type { PartitionData } from '../../src/protocol/messages/fetch-response.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { logBytes } from '../support/folders/written-replicas.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, once, produce, source } from '../support/mirrored.ts'
@@ -28,17 +28,17 @@ it.each([0, Infinity])(
       validateOnly: false,
       resources: [{ type: 2, name: 't', configEntries }],
     })
-    const { root } = await once(broker, temporaryFolder(), { keepMs })
-    const [copied, original] = [root, broker.logs.root].map((each) => logBytes(join(each, 't-0')))
+    const { root: logDir } = await once(broker, temporaryDir(), { keepMs })
+    const [copied, original] = [logDir, broker.logs.root].map((each) => logBytes(join(each, 't-0')))
     expect(copied.equals(original)).toBe(true)
-    await succeeds(Verify, root)
+    await succeeds(Verify, logDir)
   },
 )
 
 /** Lets a function change the responses for the topic `bad`, or fail for them. */
 function tamper(change: (data: PartitionData) => PartitionData) {
   const take = Reflect.get(PartitionCopy.prototype, 'take')
-  const spy = vi.spyOn(PartitionCopy.prototype, 'take').mockImplementation(function (
+  const spy = vi.spyOn(PartitionCopy.prototype, 'applyResponse').mockImplementation(function (
     this: PartitionCopy,
     data,
   ) {
@@ -49,20 +49,20 @@ function tamper(change: (data: PartitionData) => PartitionData) {
 
 async function twoTopics() {
   const broker = await source({ topics: { bad: {}, good: {} } })
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const night = (...flags: string[]) => {
     for (const topic of ['bad', 'good']) produce(broker, topic, 2)
-    return runCommand(Mirror, [root, '-b', addressOf(broker), '--once', '--keep=30d', ...flags])
+    return runCommand(Mirror, [logDir, '-b', addressOf(broker), '--once', '--keep=30d', ...flags])
   }
   return {
-    root,
+    root: logDir,
     night,
-    countOf: async (topic) => (await recordsIn(join(root, `${topic}-0`))).length,
+    countSelected: async (topic) => (await recordsIn(join(logDir, `${topic}-0`))).length,
   }
 }
 
 it('gives up a partition of which the broker returns no records', async () => {
-  const { night, countOf } = await twoTopics()
+  const { night, countSelected: countOf } = await twoTopics()
   tamper((data) => ({ ...data, records: null }))
   const { exitStatus, stderr } = await night('--retry-timeout=1')
   expect(stderr).toContain('bad-0 has records from offset 0, but the broker returns none')
@@ -70,7 +70,7 @@ it('gives up a partition of which the broker returns no records', async () => {
 })
 
 it('takes no harm from a few empty responses', async () => {
-  const { night, countOf } = await twoTopics()
+  const { night, countSelected: countOf } = await twoTopics()
   let responses = 0
   tamper((data) => (++responses > 3 ? data : { ...data, records: null }))
   expect(await night()).toMatchObject({ exitStatus: 0, stderr: '' })
@@ -78,7 +78,7 @@ it('takes no harm from a few empty responses', async () => {
 })
 
 it('copies the other topics if a log refuses a batch', async () => {
-  const { night, countOf } = await twoTopics()
+  const { night, countSelected: countOf } = await twoTopics()
   tamper(() => {
     throw new ProducerFencedError('the epoch is old')
   })
@@ -88,16 +88,16 @@ it('copies the other topics if a log refuses a batch', async () => {
 })
 
 it('copies the other topics while a log is damaged, and fails until it is repaired', async () => {
-  const { root, night, countOf } = await twoTopics()
+  const { root: logDir, night, countSelected: countOf } = await twoTopics()
   await night()
-  const path = join(root, 'bad-0', '00000000000000000000.log')
+  const path = join(logDir, 'bad-0', '00000000000000000000.log')
   const damaged = readFileSync(path).fill(0xff, 65, 67)
   writeFileSync(path, damaged)
-  rmSync(join(root, '.kafka_cleanshutdown'))
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
   for (const count of [12, 18]) {
     expect([(await night()).exitStatus, await countOf('good')]).toEqual([3, count])
     expect(readFileSync(path)).toEqual(damaged)
   }
-  await succeeds(Recover, join(root, 'bad-0'), '--yes')
+  await succeeds(Recover, join(logDir, 'bad-0'), '--yes')
   expect([(await night()).exitStatus, await countOf('bad')]).toEqual([0, 24])
 })

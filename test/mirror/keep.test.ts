@@ -8,15 +8,15 @@ import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { readMetadataImage } from '../../src/internal-topics/metadata/read-metadata-image.ts'
-import { MirrorFolder } from '../../src/mirror/folder.ts'
+import { MirrorDir } from '../../src/mirror/folder.ts'
 import { fillGap } from '../../src/mirror/gap.ts'
 import { DELETE_GROUPS_REQUEST } from '../../src/protocol/messages/delete-groups-request.ts'
 import { DELETE_GROUPS_RESPONSE } from '../../src/protocol/messages/delete-groups-response.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { Log, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { Log, REPLACED_TOPICS_DIR } from '../../src/storage/index.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
@@ -32,9 +32,9 @@ async function mirrored(keepMs = 0): Promise<{ broker: Broker; root: string }> {
   broker.services.topics.create('orders', 1, CONFIGS)
   produce(broker, 'orders', 2)
   await commit(broker, 'billing', 4n)
-  const root = temporaryFolder()
-  await once(broker, root, { keepMs, ...onDay(0) })
-  return { broker, root }
+  const logDir = temporaryDir()
+  await once(broker, logDir, { keepMs, ...onDay(0) })
+  return { broker, root: logDir }
 }
 
 function deleteRecords({ services: { replicas } }: Broker, offset: bigint): void {
@@ -72,43 +72,45 @@ async function expectIntact(path: string): Promise<void> {
 
 describe('--keep 0', () => {
   it.each([6n, 8n])('says what it removes after a purge up to offset %d', async (offset) => {
-    const { broker, root } = await mirrored()
+    const { broker, root: logDir } = await mirrored()
     produce(broker, 'orders', 1)
     deleteRecords(broker, offset)
     await deleteGroup(broker)
-    expect((await once(broker, root)).notes.slice(-2)).toEqual([
+    expect((await once(broker, logDir)).notes.slice(-2)).toEqual([
       expect.stringMatching(/^removed the records at 6 offsets of orders-0, as the cluster did$/),
       expect.stringMatching(/^removed committed offsets of the group billing, /),
     ])
-    expect((await once(broker, root)).notes).toEqual([])
+    expect((await once(broker, logDir)).notes).toEqual([])
   })
 
   it('points readers to the strays', async () => {
-    const { broker, root } = await mirrored()
+    const { broker, root: logDir } = await mirrored()
     recreate(broker)
-    await once(broker, root)
-    expect((await runCommand(Read, [root, '--topic', 'orders'])).stderr).toContain('"kafkats info ')
-    const { stderr } = await runCommand(Info, [root])
+    await once(broker, logDir)
+    expect((await runCommand(Read, [logDir, '--topic', 'orders'])).stderr).toContain(
+      '"kafkats info ',
+    )
+    const { stderr } = await runCommand(Info, [logDir])
     expect(await offsetsIn(/"kafkats read '?(.+?)'?"/.exec(stderr)?.[1] ?? '')).toBe('0 1 2 3 4 5')
   })
 })
 
 describe('--keep', () => {
   it('is required for a new mirror, and in each run of a replica', async () => {
-    const { broker, root } = await mirrored()
+    const { broker, root: logDir } = await mirrored()
     const run = (dir: string, ...flags: string[]) =>
       runCommand(Mirror, [dir, '--bootstrap-server', addressOf(broker), '--once', ...flags])
-    const [fresh, internal] = [join(temporaryFolder(), 'new'), temporaryFolder()]
+    const [fresh, internal] = [join(temporaryDir(), 'new'), temporaryDir()]
     expect((await run(internal, '--internal')).exitStatus).toBe(0)
     deleteRecords(broker, 6n)
     for (const [dir, hint] of [
-      [root, /--keep 30d.*--keep 0/s],
+      [logDir, /--keep 30d.*--keep 0/s],
       [internal, /each run needs --internal/],
     ] as const) {
-      const before = folderState(dir)
+      const before = dirState(dir)
       const { exitStatus, stderr } = await run(dir)
       expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(hint)])
-      expect(folderState(dir)).toEqual(before)
+      expect(dirState(dir)).toEqual(before)
     }
     expect([(await run(fresh)).exitStatus, existsSync(fresh)]).toEqual([2, false])
     expect((await run(internal, '--internal')).exitStatus).toBe(0)
@@ -116,10 +118,10 @@ describe('--keep', () => {
   })
 
   it('is remembered until --keep 0, also by the mirror of an earlier release', async () => {
-    const { broker, root } = await mirrored()
-    const file = join(root, 'kafkats-mirror.json')
+    const { broker, root: logDir } = await mirrored()
+    const file = join(logDir, 'kafkats-mirror.json')
     writeFileSync(file, readFileSync(file, 'utf8').replace(',"keepMs":0', ''))
-    const argv = [root, '--bootstrap-server', addressOf(broker), '--once']
+    const argv = [logDir, '--bootstrap-server', addressOf(broker), '--once']
     deleteRecords(broker, 6n)
     await deleteGroup(broker)
     expect((await runCommand(Mirror, argv)).exitStatus).toBe(2)
@@ -127,16 +129,16 @@ describe('--keep', () => {
     expect((await runCommand(Mirror, argv)).stdout).toContain('is kept forever')
     for (const wrong of [['--keep', '30'], ['--internal']])
       expect((await runCommand(Mirror, [...argv, ...wrong])).exitStatus).toBe(2)
-    expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['0 1 2 3 4 5', 4n])
+    expect([await offsetsIn(logDir), committed(logDir, 'billing')]).toEqual(['0 1 2 3 4 5', 4n])
     await runCommand(Mirror, [...argv, '--keep', '0'])
-    expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['', undefined])
+    expect([await offsetsIn(logDir), committed(logDir, 'billing')]).toEqual(['', undefined])
   })
 
   it('counts its time from each deletion', async () => {
-    const { broker, root } = await mirrored(30 * DAY_MS)
+    const { broker, root: logDir } = await mirrored(30 * DAY_MS)
     const after = async (day: number): Promise<unknown> => {
-      await once(broker, root, onDay(day))
-      return [await offsetsIn(root), committed(root, 'billing')]
+      await once(broker, logDir, onDay(day))
+      return [await offsetsIn(logDir), committed(logDir, 'billing')]
     }
     deleteRecords(broker, 2n)
     await after(100)
@@ -144,21 +146,21 @@ describe('--keep', () => {
     await deleteGroup(broker)
     expect(await after(129)).toEqual(['0 1 2 3 4 5', 4n])
     expect(await after(130)).toEqual(['2 3 4 5', 4n])
-    writeFileSync(join(root, 'kafkats-mirror-deletions.json'), '[["damaged')
+    writeFileSync(join(logDir, 'kafkats-mirror-deletions.json'), '[["damaged')
     expect(await after(200)).toEqual(['2 3 4 5', 4n])
     expect(await after(230)).toEqual(['5', undefined])
-    await expectIntact(root)
+    await expectIntact(logDir)
   })
 
   it("applies neither the topic's retention nor its compaction", async () => {
     const config = { 'cleanup.policy': 'compact,delete', 'retention.ms': '1' }
     const broker = await source()
     broker.services.topics.create('orders', 1, new Map(Object.entries(config)))
-    const { root, clusterId } = await once(broker, temporaryFolder(), { keepMs: DAY_MS })
-    const folder = MirrorFolder.open(root, { clusterId, internal: false, keepMs: DAY_MS })
-    expect(folder.log('orders', 0).config).toMatchObject({ compact: false, retentionMs: -1n })
-    expect(Object.fromEntries(folder.image.topicConfigs.get('orders') ?? [])).toEqual(config)
-    folder.close()
+    const { root: logDir, clusterId } = await once(broker, temporaryDir(), { keepMs: DAY_MS })
+    const dir = MirrorDir.open(logDir, { clusterId, internal: false, keepMs: DAY_MS })
+    expect(dir.log('orders', 0).config).toMatchObject({ compact: false, retentionMs: -1n })
+    expect(Object.fromEntries(dir.image.topicConfigs.get('orders') ?? [])).toEqual(config)
+    dir.close()
   })
 
   it.each([
@@ -167,24 +169,24 @@ describe('--keep', () => {
     [11n, '11 12'],
     [12n, '12'],
   ])('continues after a gap up to offset %d', async (start, rest) => {
-    const { broker: first, root } = await mirrored(Infinity)
+    const { broker: first, root: logDir } = await mirrored(Infinity)
     await first.close()
     // The restart begins a leader epoch inside the gap.
     const broker = await source({ dir: first.logs.root })
     produce(broker, 'orders', 2)
     deleteRecords(broker, start)
-    await expect(once(broker, root)).rejects.toThrow(
+    await expect(once(broker, logDir)).rejects.toThrow(
       `the cluster deleted offsets 6 to ${start - 1n} of orders-0 before they were copied`,
     )
-    await expectIntact(root)
+    await expectIntact(logDir)
     produce(broker, 'orders', 1)
-    expect((await once(broker, root)).notes).toEqual([])
-    expect(await offsetsIn(root, 3)).toBe(`0 1 2 3 4 5 ${rest} 13 14`)
-    await expectIntact(root)
+    expect((await once(broker, logDir)).notes).toEqual([])
+    expect(await offsetsIn(logDir, 3)).toBe(`0 1 2 3 4 5 ${rest} 13 14`)
+    await expectIntact(logDir)
   })
 
   it.each([3n, 5_000_000_000n])('aborts a transaction before a gap up to %d', async (end) => {
-    const log = Log.open(join(temporaryFolder(), 'orders-0'), { create: true })
+    const log = Log.open(join(temporaryDir(), 'orders-0'), { create: true })
     const append = (producerId: bigint, baseSequence: number, isTransactional: boolean): void => {
       const options = { producerId, producerEpoch: 0, baseSequence, isTransactional }
       const builder = new BatchBuilder({
@@ -205,66 +207,71 @@ describe('--keep', () => {
   })
 
   it('keeps a deleted topic, and moves it to a log directory when its name is taken', async () => {
-    const { broker, root } = await mirrored()
+    const { broker, root: logDir } = await mirrored()
     deleteRecords(broker, 1n)
-    await once(broker, root)
+    await once(broker, logDir)
     deleteOrders(broker)
-    await once(broker, root, { keepMs: DAY_MS })
-    expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['1 2 3 4 5', 4n])
+    await once(broker, logDir, { keepMs: DAY_MS })
+    expect([await offsetsIn(logDir), committed(logDir, 'billing')]).toEqual(['1 2 3 4 5', 4n])
     recreate(broker)
     produce(broker, 'orders', 2)
-    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
     // A run that was killed has left this directory.
     mkdirSync(join(parent, 'unfinished', 'orders-0'), { recursive: true })
-    const { notes } = await once(broker, root, onDay(1))
+    const { notes } = await once(broker, logDir, onDay(1))
     const old = join(parent, '19700102T000000Z')
     expect(notes).toEqual([expect.stringContaining(old)])
     expect([await offsetsIn(old), committed(old, 'billing')]).toEqual(['1 2 3 4 5', 4n])
     expect(readMetadataImage(old)?.topicConfigs.get('orders')).toEqual(CONFIGS)
-    expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['0 1 2 3 4 5', undefined])
-    expect((await runCommand(Read, [root, '--topic', 'orders'])).stderr).toContain('"kafkats info ')
-    expect((await runCommand(Verify, [root])).stderr).toContain('"kafkats info ')
-    expect((await runCommand(Info, [root])).stderr).toContain(old)
-    for (const dir of [old, root]) await expectIntact(dir)
+    expect([await offsetsIn(logDir), committed(logDir, 'billing')]).toEqual([
+      '0 1 2 3 4 5',
+      undefined,
+    ])
+    expect((await runCommand(Read, [logDir, '--topic', 'orders'])).stderr).toContain(
+      '"kafkats info ',
+    )
+    expect((await runCommand(Verify, [logDir])).stderr).toContain('"kafkats info ')
+    expect((await runCommand(Info, [logDir])).stderr).toContain(old)
+    for (const dir of [old, logDir]) await expectIntact(dir)
     recreate(broker)
-    await once(broker, root, onDay(1))
+    await once(broker, logDir, onDay(1))
     expect(readdirSync(parent)).toEqual(['19700102T000000Z', '19700102T000001Z'])
-    expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toHaveLength(2)
-    await served({ dir: root })
+    expect(readdirSync(logDir).filter((name) => name.startsWith('orders'))).toHaveLength(2)
+    await served({ dir: logDir })
   })
 
   it('moves a replaced topic while it runs', async () => {
-    const { broker, root } = await mirrored(Infinity)
+    const { broker, root: logDir } = await mirrored(Infinity)
     const stop = new AbortController()
-    const running = once(broker, root, {
+    const running = once(broker, logDir, {
       once: false,
       signal: stop.signal,
       refreshMs: 20,
       ...onDay(0),
     })
     await commit(broker, 'billing', 0n)
-    await expect.poll(() => committed(root, 'billing')).toBe(0n)
+    await expect.poll(() => committed(logDir, 'billing')).toBe(0n)
     recreate(broker)
-    await expect.poll(() => readdirSync(root)).toContain('orders-1')
+    await expect.poll(() => readdirSync(logDir)).toContain('orders-1')
     stop.abort()
     await running
-    const old = join(root, REPLACED_TOPICS_FOLDER, 'orders', '19700101T000000Z')
+    const old = join(logDir, REPLACED_TOPICS_DIR, 'orders', '19700101T000000Z')
     expect([await offsetsIn(old), committed(old, 'billing')]).toEqual(['0 1 2 3 4 5', 0n])
-    expect(committed(root, 'billing')).toBeUndefined()
+    expect(committed(logDir, 'billing')).toBeUndefined()
   })
 
   it('does not let recovery remove the records after damage', async () => {
-    const { broker, root } = await mirrored(Infinity)
-    const path = join(root, 'orders-0', '00000000000000000000.log')
+    const { broker, root: logDir } = await mirrored(Infinity)
+    const path = join(logDir, 'orders-0', '00000000000000000000.log')
     const damaged = readFileSync(path).fill(0xff, 65, 67)
     writeFileSync(path, damaged)
-    rmSync(join(root, '.kafka_cleanshutdown'))
-    const argv = [root, '--bootstrap-server', addressOf(broker), '--once']
+    rmSync(join(logDir, '.kafka_cleanshutdown'))
+    const argv = [logDir, '--bootstrap-server', addressOf(broker), '--once']
     const { exitStatus, stderr } = await runCommand(Mirror, argv)
     expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('--salvage')])
     expect(readFileSync(path)).toEqual(damaged)
-    await runCommand(Recover, [join(root, 'orders-0'), '--yes'])
-    await once(broker, root)
-    expect(await offsetsIn(root)).toBe('0 1 2 3 4 5')
+    await runCommand(Recover, [join(logDir, 'orders-0'), '--yes'])
+    await once(broker, logDir)
+    expect(await offsetsIn(logDir)).toBe('0 1 2 3 4 5')
   })
 })

@@ -2,9 +2,9 @@
 import { readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { REPLACED_TOPICS_DIR } from '../../src/storage/index.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { once, source } from '../support/mirrored.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -25,22 +25,22 @@ describe('the configs of the cluster', () => {
     const broker = await source({ topics: { orders: { config } } })
     for (const timestamp of [10, 20, 30])
       await broker.seed('orders', [{ key: 'k', value: 'v', timestamp }])
-    const { root } = await once(broker, temporaryFolder(), { keepMs })
-    return { root, dir: join(root, 'orders-0') }
+    const { root: logDir } = await once(broker, temporaryDir(), { keepMs })
+    return { root: logDir, dir: join(logDir, 'orders-0') }
   }
 
   it.each([
     ['retain', 'delete', '--config=retention.ms=86400000', 0],
     ['compact', 'compact', '--config=cleanup.policy=compact', 2],
   ])('need consent in %s', async (name, policy, given, left) => {
-    const { root, dir } = await mirrored(policy)
-    const before = folderState(root)
+    const { root: logDir, dir } = await mirrored(policy)
+    const before = dirState(logDir)
     const lines = [[dir], [dir, '--yes'], [dir, '--dry-run'], [dir, '--config=segment.ms=9']]
-    for (const argv of name === 'retain' ? [...lines, [root], [root, '--dry-run']] : lines) {
+    for (const argv of name === 'retain' ? [...lines, [logDir], [logDir, '--dry-run']] : lines) {
       const { exitStatus, stderr } = await kafkats(name, ...argv, '--no-backup')
       expect([argv, exitStatus, stderr]).toEqual([argv, 3, expect.stringContaining('only copy')])
     }
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
     for (const [flags, keepMs] of [
       [['--accept-loss'], Infinity],
       [[given], Infinity],
@@ -53,8 +53,8 @@ describe('the configs of the cluster', () => {
   })
 
   it('do not apply beside a limit of the user', async () => {
-    const { root, dir } = await mirrored('delete')
-    for (const path of [root, dir])
+    const { root: logDir, dir } = await mirrored('delete')
+    for (const path of [logDir, dir])
       expect((await kafkats('retain', path, '--config=retention.bytes=9000')).exitStatus).toBe(0)
     expect(await countIn(dir)).toBe(3)
   })
@@ -65,7 +65,7 @@ describe('an erasure', () => {
   async function recreated() {
     const broker = await source()
     const { topics, metadata } = broker.services
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const count of [2, 1]) {
       const old = metadata.image.topics.get('orders')
       if (old !== undefined) deleteTopic(topics, old)
@@ -75,38 +75,38 @@ describe('an erasure', () => {
           'orders',
           ['gone', 'other'].map((key) => ({ key, value: 'v', partition })),
         )
-      await once(broker, root, { keepMs: Infinity })
+      await once(broker, logDir, { keepMs: Infinity })
     }
-    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
-    return { root, parent, earlier: join(parent, ...readdirSync(parent)) }
+    const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
+    return { root: logDir, parent, earlier: join(parent, ...readdirSync(parent)) }
   }
 
   it.each([[['--no-backup']], [[]]])('with %j reaches the earlier copies', async (flags) => {
-    const { root, earlier } = await recreated()
-    const erased = await kafkats('erase', root, '--topic=orders', '--key=gone', ...flags)
+    const { root: logDir, earlier } = await recreated()
+    const erased = await kafkats('erase', logDir, '--topic=orders', '--key=gone', ...flags)
     expect([erased.exitStatus, erased.stderr]).toEqual([0, expect.not.stringContaining('left out')])
-    expect([await countIn(root), await countIn(earlier)]).toEqual([1, 2])
+    expect([await countIn(logDir), await countIn(earlier)]).toEqual([1, 2])
     expect((await kafkats('verify', earlier, '--deep')).exitStatus).toBe(0)
   })
 
   it('of offsets spares an earlier topic', async () => {
-    const { root, earlier } = await recreated()
+    const { root: logDir, earlier } = await recreated()
     const { exitStatus } = await kafkats(
       'erase',
-      root,
+      logDir,
       '--topic=orders',
       '--offset=0',
       '--no-backup',
     )
-    expect([exitStatus, await countIn(root), await countIn(earlier)]).toEqual([0, 1, 4])
+    expect([exitStatus, await countIn(logDir), await countIn(earlier)]).toEqual([0, 1, 4])
   })
 
   it('fails for the copies that it does not change', async () => {
-    const { root, parent, earlier } = await recreated()
-    const named = await kafkats('erase', join(root, 'orders-0'), '--key=gone', '--no-backup')
+    const { root: logDir, parent, earlier } = await recreated()
+    const named = await kafkats('erase', join(logDir, 'orders-0'), '--key=gone', '--no-backup')
     expect([named.exitStatus, named.stderr.match(/is still in/g)?.length]).toEqual([1, 2])
     renameSync(earlier, join(parent, 'unfinished'))
-    const whole = await kafkats('erase', root, '--topic=orders', '--key=gone', '--no-backup')
+    const whole = await kafkats('erase', logDir, '--topic=orders', '--key=gone', '--no-backup')
     expect([whole.exitStatus, whole.stderr]).toEqual([1, expect.stringContaining('unfinished')])
   })
 })

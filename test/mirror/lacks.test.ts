@@ -9,7 +9,7 @@ import {
   UNKNOWN_STATE,
 } from '../../src/internal-topics/placement/mirror-state.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -17,8 +17,8 @@ import { MIRROR_STATE_NAME } from '../../src/storage/index.ts'
 
 const at = (ms: number) => ({ now: () => ms })
 
-async function info(root: string) {
-  const { stdout, exitStatus } = await runCommand(Info, [root, '--json'])
+async function info(logDir: string) {
+  const { stdout, exitStatus } = await runCommand(Info, [logDir, '--json'])
   expect(exitStatus).toBe(0)
   const { mirror: state, notes } = JSON.parse(stdout) as { mirror: MirrorState; notes: string[] }
   return {
@@ -40,9 +40,9 @@ async function mirrored() {
   })
   produce(broker, 'orders', 1)
   await commit(broker, 'billing', 2n)
-  const { root } = await once(broker, temporaryFolder(), at(1000))
+  const { root: logDir } = await once(broker, temporaryDir(), at(1000))
   for (const topic of ['orders', 'users']) produce(broker, topic, 1)
-  return { broker, root }
+  return { broker, root: logDir }
 }
 
 async function allowOnly(
@@ -59,31 +59,31 @@ async function allowOnly(
 }
 
 it('says that a run was stopped, until another one reaches the end', async () => {
-  const { broker, root } = await mirrored()
-  expect(await info(root)).toMatchObject({ isComplete: true, unreadGroups: [], notes: '' })
+  const { broker, root: logDir } = await mirrored()
+  expect(await info(logDir)).toMatchObject({ isComplete: true, unreadGroups: [], notes: '' })
   const stop = new AbortController()
-  const killed = temporaryFolder()
+  const killed = temporaryDir()
   const hook = broker.intercept('Fetch', () => {
-    cpSync(root, killed, { recursive: true })
+    cpSync(logDir, killed, { recursive: true })
     stop.abort()
     return 'close'
   })
-  const { notes } = await once(broker, root, { signal: stop.signal, ...at(2000) })
+  const { notes } = await once(broker, logDir, { signal: stop.signal, ...at(2000) })
   expect(notes).toEqual([expect.stringContaining('stopped before it reached the end of orders')])
-  for (const dir of [root, killed])
+  for (const dir of [logDir, killed])
     expect(await info(dir)).toMatchObject({ isComplete: false, lastCompleteTimestamp: 1000 })
-  expect((await runCommand(Info, [root])).stdout).toContain('incomplete; last complete at 1970')
+  expect((await runCommand(Info, [logDir])).stdout).toContain('incomplete; last complete at 1970')
   hook.remove()
-  await once(broker, root, at(3000))
-  expect(await info(root)).toMatchObject({ isComplete: true, lastCompleteTimestamp: 3000 })
+  await once(broker, logDir, at(3000))
+  expect(await info(logDir)).toMatchObject({ isComplete: true, lastCompleteTimestamp: 3000 })
 })
 
 it.each([
   [['--once'], 143],
   [[], 0],
 ])('ends after SIGTERM with %j and the status %i', async (flags, status) => {
-  const { broker, root } = await mirrored()
-  const argv = [root, '--bootstrap-server', addressOf(broker), '--keep=30d']
+  const { broker, root: logDir } = await mirrored()
+  const argv = [logDir, '--bootstrap-server', addressOf(broker), '--keep=30d']
   const hook = broker.intercept('Fetch', () => {
     hook.remove()
     process.emit('SIGTERM', 'SIGTERM')
@@ -91,88 +91,88 @@ it.each([
   })
   const { exitStatus, stdout } = await runCommand(Mirror, [...argv, ...flags, '--json'])
   expect([exitStatus, stdout.includes('KAFKATS_INTERRUPTED')]).toEqual([status, status !== 0])
-  expect((await info(root)).isComplete).toBe(false)
+  expect((await info(logDir)).isComplete).toBe(false)
   expect((await runCommand(Mirror, [...argv, '--once'])).exitStatus).toBe(0)
-  expect((await info(root)).isComplete).toBe(true)
+  expect((await info(logDir)).isComplete).toBe(true)
 })
 
 it('records its progress while it runs, and not while it cannot list the topics', async () => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   const stop = new AbortController()
   let now = 2000
-  const running = once(broker, root, {
+  const running = once(broker, logDir, {
     once: false,
     signal: stop.signal,
     refreshMs: 20,
     now: () => now,
   })
-  await expect.poll(async () => (await info(root)).lastCompleteTimestamp).toBe(2000)
+  await expect.poll(async () => (await info(logDir)).lastCompleteTimestamp).toBe(2000)
   broker.intercept('Metadata', () => {
     now = 3000
     return 'close'
   })
-  await expect.poll(async () => (await info(root)).orders?.lastCompleteTimestamp).toBe(3000)
+  await expect.poll(async () => (await info(logDir)).orders?.lastCompleteTimestamp).toBe(3000)
   stop.abort()
   await running
-  expect((await info(root)).lastCompleteTimestamp).toBe(2000)
+  expect((await info(logDir)).lastCompleteTimestamp).toBe(2000)
 })
 
 it('fails for a topic that ACLs hide, after it has copied the others', async () => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   await allowOnly(broker, 'other', 'TOPIC', 'orders')
-  await expect(once(broker, root, at(2000))).rejects.toThrow(/orders: .* not authorized/)
-  expect(await info(root)).toMatchObject({
+  await expect(once(broker, logDir, at(2000))).rejects.toThrow(/orders: .* not authorized/)
+  expect(await info(logDir)).toMatchObject({
     isComplete: false,
     lastCompleteTimestamp: 1000,
     topics: [{ records: 'refused' }, { records: 'complete', lastCompleteTimestamp: 2000 }],
   })
-  expect(committed(root, 'billing')).toBe(2n)
-  await once(broker, root, { topics: ['users'] })
-  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'left-out' } })
+  expect(committed(logDir, 'billing')).toBe(2n)
+  await once(broker, logDir, { topics: ['users'] })
+  expect(await info(logDir)).toMatchObject({ isComplete: true, orders: { records: 'left-out' } })
 })
 
 it('is complete after a topic was deleted together with its ACLs', async () => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
   await allowOnly(broker, 'other', 'TOPIC', 'orders')
-  expect((await once(broker, root)).notes).toEqual([expect.stringContaining('no topic orders')])
-  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
+  expect((await once(broker, logDir)).notes).toEqual([expect.stringContaining('no topic orders')])
+  expect(await info(logDir)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
 })
 
 it.each(['orders', 'ord.*'])('copies the others when %s is deleted', async (wanted) => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
   const topics = [wanted, 'users']
-  expect(await once(broker, root, { topics })).toMatchObject({
+  expect(await once(broker, logDir, { topics })).toMatchObject({
     partitions: [{ partition: 'users-0', logEndOffset: 3n }],
     notes: [expect.stringContaining('has no topic orders any more')],
   })
   await allowOnly(broker, 'other', 'TOPIC', 'orders')
-  await once(broker, root, { topics })
-  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
-  await expect(once(broker, root, { topics: ['never'] })).rejects.toThrow('has no topic never')
+  await once(broker, logDir, { topics })
+  expect(await info(logDir)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
+  await expect(once(broker, logDir, { topics: ['never'] })).rejects.toThrow('has no topic never')
 })
 
 it('keeps and names the configs and groups that it may no longer read', async () => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   await allowOnly(broker, 'ANONYMOUS', 'TOPIC', 'orders')
   await allowOnly(broker, 'other', 'GROUP', 'billing')
-  expect((await once(broker, root)).notes.join()).toMatch(/configs of orders.*group billing/)
-  expect(committed(root, 'billing')).toBe(2n)
-  expect(await info(root)).toMatchObject({
+  expect((await once(broker, logDir)).notes.join()).toMatch(/configs of orders.*group billing/)
+  expect(committed(logDir, 'billing')).toBe(2n)
+  expect(await info(logDir)).toMatchObject({
     unreadGroups: ['billing'],
     orders: { configs: 'outdated' },
   })
-  const fresh = await once(broker, temporaryFolder())
+  const fresh = await once(broker, temporaryDir())
   expect((await info(fresh.root)).notes).toContain('could not read the configs of orders')
 })
 
 it('fails if it cannot list the groups, after it has copied the records', async () => {
-  const { broker, root } = await mirrored()
+  const { broker, root: logDir } = await mirrored()
   broker.intercept('ListGroups', () => ({ error: 'UNKNOWN_SERVER_ERROR' }))
-  await expect(once(broker, root)).rejects.toThrow('groups')
-  expect(committed(root, 'billing')).toBe(2n)
-  expect(await info(root)).toMatchObject({
+  await expect(once(broker, logDir)).rejects.toThrow('groups')
+  expect(committed(logDir, 'billing')).toBe(2n)
+  expect(await info(logDir)).toMatchObject({
     isComplete: false,
     unreadGroups: null,
     orders: { records: 'complete' },
@@ -180,14 +180,14 @@ it('fails if it cannot list the groups, after it has copied the records', async 
 })
 
 it('knows nothing of what was not recorded, and continues', async () => {
-  const { broker, root } = await mirrored()
-  const file = join(root, MIRROR_STATE_NAME)
+  const { broker, root: logDir } = await mirrored()
+  const file = join(logDir, MIRROR_STATE_NAME)
   for (const text of ['{"isComp', '{"isComplete":true}']) {
     writeFileSync(file, text)
-    expect(await info(root)).toMatchObject(UNKNOWN_STATE)
+    expect(await info(logDir)).toMatchObject(UNKNOWN_STATE)
   }
   rmSync(file)
-  expect((await info(root)).notes).toContain('has not recorded')
-  expect((await once(broker, root)).notes).toEqual([])
-  expect(await info(root)).toMatchObject({ isComplete: true, notes: '' })
+  expect((await info(logDir)).notes).toContain('has not recorded')
+  expect((await once(broker, logDir)).notes).toEqual([])
+  expect(await info(logDir)).toMatchObject({ isComplete: true, notes: '' })
 })

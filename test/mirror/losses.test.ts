@@ -10,31 +10,31 @@ import Verify from '../../src/commands/verify.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { logBytes, removeSegment } from '../support/folders/written-replicas.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, produce, source } from '../support/mirrored.ts'
 import { part } from '../support/part.ts'
-import { rootWith } from '../support/readers.ts'
+import { logDirWith } from '../support/readers.ts'
 import { recordsIn } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
-const original = rootWith(temporaryFolder(), ['payments-0'])
+const original = logDirWith(temporaryDir(), ['payments-0'])
 
 /** A mirror of a topic with transactions, in small segments. */
 async function mirrored(...flags: string[]) {
   const served = copyFixture(original)
   let broker = await source({ dir: served })
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const night = () =>
-    runCommand(Mirror, [root, '--bootstrap-server', addressOf(broker), '--once', ...flags])
+    runCommand(Mirror, [logDir, '--bootstrap-server', addressOf(broker), '--once', ...flags])
   await night()
-  const dir = join(root, 'payments-0')
+  const dir = join(logDir, 'payments-0')
   const bases = segmentBases(diskFileSystem, dir)
   const baseOf = (at: number): bigint => bases.at(at) ?? expect.unreachable()
   return {
-    ...{ root, dir, night, baseOf },
+    ...{ root: logDir, dir, night, baseOf },
     produce: (batches: number) => produce(broker, 'payments', batches),
     logOf: (at: number) => join(dir, logFileName(baseOf(at))),
     /** Runs a repair on the cluster's partition. */
@@ -59,8 +59,8 @@ async function mirrored(...flags: string[]) {
 
 type Mirrored = Awaited<ReturnType<typeof mirrored>>
 
-async function stateOf(root: string) {
-  const { mirror, notes } = JSON.parse((await runCommand(Info, [root, '--json'])).stdout) as {
+async function stateOf(logDir: string) {
+  const { mirror, notes } = JSON.parse((await runCommand(Info, [logDir, '--json'])).stdout) as {
     mirror: { topics: { lastGapTimestamp: number | null; lostOffsets?: unknown }[] }
     notes: string[]
   }
@@ -85,7 +85,7 @@ const HARMS: [string, (mirror: Mirrored) => void][] = [
 
 it.each(part(HARMS, 2))('a mirror that has lost %s copies it again', async (_, harm) => {
   const mirror = await mirrored('--keep=forever')
-  const { root, dir, night } = mirror
+  const { root: logDir, dir, night } = mirror
   const [bytes, records] = [logBytes(dir), await recordsIn(dir)]
   harm(mirror)
   const { exitStatus, stderr } = await night()
@@ -93,16 +93,23 @@ it.each(part(HARMS, 2))('a mirror that has lost %s copies it again', async (_, h
   expect(exitStatus).toBe(0)
   expect(logBytes(dir)).toEqual(bytes)
   expect(await recordsIn(dir)).toEqual(records)
-  await succeeds(Verify, root, '--fail-on=warning')
-  expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
+  await succeeds(Verify, logDir, '--fail-on=warning')
+  expect(await stateOf(logDir)).toMatchObject({ lastGapTimestamp: null })
   expect(await night()).toMatchObject({ exitStatus: 0, stderr: '' })
 })
 
 it.each([0, 2])(
   'records what the cluster no longer has of segment %i, and fails once',
   async (at) => {
-    const { root, dir, night, baseOf, logOf, deleteBefore } = await mirrored('--keep=forever')
-    const [other, records] = [join(temporaryFolder(), 'payments-0'), await recordsIn(dir)]
+    const {
+      root: logDir,
+      dir,
+      night,
+      baseOf,
+      logOf,
+      deleteBefore,
+    } = await mirrored('--keep=forever')
+    const [other, records] = [join(temporaryDir(), 'payments-0'), await recordsIn(dir)]
     cpSync(dir, other, { recursive: true })
     await deleteBefore(baseOf(at + 1))
     rmSync(logOf(at))
@@ -114,7 +121,7 @@ it.each([0, 2])(
     expect(stderr).toContain(text)
     expect(exitStatus).toBe(3)
     expect((await night()).exitStatus).toBe(0)
-    const state = await stateOf(root)
+    const state = await stateOf(logDir)
     expect(state.lostOffsets).toMatchObject([{ partition: 0, firstOffset, lastOffset }])
     expect(state.lastGapTimestamp).toBeTypeOf('number')
     expect(state.notes).toContain(text)
@@ -127,7 +134,7 @@ it.each([0, 2])(
 )
 
 it('fails once for what a lost directory had kept, and does not blame the cluster', async () => {
-  const { root, dir, night, baseOf, deleteBefore } = await mirrored('--keep=forever')
+  const { root: logDir, dir, night, baseOf, deleteBefore } = await mirrored('--keep=forever')
   await deleteBefore(baseOf(2))
   rmSync(dir, { recursive: true })
   const { exitStatus, stderr } = await night()
@@ -135,7 +142,7 @@ it('fails once for what a lost directory had kept, and does not blame the cluste
   expect(stderr).not.toContain('before they were copied')
   expect(exitStatus).toBe(3)
   expect(await night()).toMatchObject({ exitStatus: 0, stderr: '' })
-  expect((await stateOf(root)).notes).toContain('lacks records of payments')
+  expect((await stateOf(logDir)).notes).toContain('lacks records of payments')
 })
 
 it.each([
@@ -144,34 +151,34 @@ it.each([
 ])('a lost directory of a compacted topic with --keep %s gives %i', async (keep, status) => {
   const broker = await source({ topics: { t: { config: { 'cleanup.policy': 'compact' } } } })
   await broker.seed('t', [{ key: 'k', value: 'v' }])
-  const root = temporaryFolder()
-  const argv = [root, '--bootstrap-server', addressOf(broker), '--once', '--keep', keep]
+  const logDir = temporaryDir()
+  const argv = [logDir, '--bootstrap-server', addressOf(broker), '--once', '--keep', keep]
   await succeeds(Mirror, ...argv)
-  rmSync(join(root, 't-0'), { recursive: true })
+  rmSync(join(logDir, 't-0'), { recursive: true })
   expect((await runCommand(Mirror, argv)).exitStatus).toBe(status)
-  expect(await recordsIn(join(root, 't-0'))).toHaveLength(1)
+  expect(await recordsIn(join(logDir, 't-0'))).toHaveLength(1)
   await succeeds(Mirror, ...argv)
 })
 
 it('records no loss of what a replica would have deleted', async () => {
-  const { root, night, baseOf, logOf, deleteBefore } = await mirrored('--keep=0')
+  const { root: logDir, night, baseOf, logOf, deleteBefore } = await mirrored('--keep=0')
   await deleteBefore(baseOf(2) + 1n)
   rmSync(logOf(2))
   expect((await night()).exitStatus).toBe(0)
-  await succeeds(Verify, root)
-  expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
+  await succeeds(Verify, logDir)
+  expect(await stateOf(logDir)).toMatchObject({ lastGapTimestamp: null })
 })
 
 it.each([[[1]], [[-2, -1]]])('fails once if the cluster has fewer records in %j', async (lost) => {
-  const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
+  const { root: logDir, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
   const first = baseOf(lost[0] ?? 0)
   await repair(Erase, `--offset=${first}-${first + 9n}`)
   for (const at of lost) rmSync(logOf(at))
   const { exitStatus, stderr } = await night()
   expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('has compacted away')])
   expect((await night()).exitStatus).toBe(0)
-  await succeeds(Verify, root)
-  expect(await stateOf(root)).toMatchObject({ mayLackTombstones: false })
+  await succeeds(Verify, logDir)
+  expect(await stateOf(logDir)).toMatchObject({ mayLackTombstones: false })
 })
 
 it('takes no records of another history for the lost ones', async () => {

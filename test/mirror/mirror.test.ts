@@ -12,7 +12,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { addressOf, commit, committed, logsOf, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { addPartitions, deleteTopic, fetchOffsets } from '../support/whole-steps.ts'
 
 const SCHEMA = fileURLToPath(new URL('../../schemas/mirror.json', import.meta.url))
@@ -26,7 +26,7 @@ it('has the logs, topic ids, settings and groups of the cluster, and serves them
   const { topicId } = broker.services.topics.create('orders', 2, config)
   produce(broker, 'orders', 5, 1)
   await commit(broker, 'billing', 0n)
-  const copy = join(temporaryFolder(), 'copy')
+  const copy = join(temporaryDir(), 'copy')
   const argv = ['--bootstrap-server', addressOf(broker), '--once', '--keep=0', '--json']
   const run = await runCommand(Mirror, [copy, ...argv])
   expect([run.exitStatus, run.stderr]).toEqual([0, ''])
@@ -46,21 +46,21 @@ it('has the logs, topic ids, settings and groups of the cluster, and serves them
 describe('a second run', () => {
   it('continues where the directory ends, also after a crash', async () => {
     const broker = await source({ topics: { orders: { partitions: 2 } } })
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     produce(broker, 'orders', 4)
-    expect((await once(broker, root)).bytes).toBeGreaterThan(0)
-    expect((await once(broker, root)).bytes).toBe(0)
+    expect((await once(broker, logDir)).bytes).toBeGreaterThan(0)
+    expect((await once(broker, logDir)).bytes).toBe(0)
     produce(broker, 'orders', 4)
     produce(broker, 'orders', 1, 1)
     // What a crash leaves: no marker, and a log that ends inside a batch.
-    rmSync(join(root, '.kafka_cleanshutdown'))
-    const log = Log.open(join(root, 'orders-0'), { rootIsLocked: true })
+    rmSync(join(logDir, '.kafka_cleanshutdown'))
+    const log = Log.open(join(logDir, 'orders-0'), { isLogDirLocked: true })
     log.truncateTo(6n)
     log.abandon()
-    const { partitions, notes } = await once(broker, root)
+    const { partitions, notes } = await once(broker, logDir)
     expect(partitions.map(({ logEndOffset }) => logEndOffset)).toEqual([24n, 3n])
     expect(notes).toEqual([])
-    expect(logsOf(join(root, 'orders-0'))).toEqual(logsOf(join(broker.logs.root, 'orders-0')))
+    expect(logsOf(join(logDir, 'orders-0'))).toEqual(logsOf(join(broker.logs.root, 'orders-0')))
   })
 
   it('begins while a broker fails', async () => {
@@ -69,30 +69,30 @@ describe('a second run', () => {
     await commit(broker, 'billing', 3n)
     let left = 2
     broker.intercept('ListGroups', () => (left-- > 0 ? 'close' : 'pass'))
-    const result = await once(broker, temporaryFolder())
+    const result = await once(broker, temporaryDir())
     expect(result).toMatchObject({ notes: [], groups: 1, partitions: [{ logEndOffset: 6n }] })
   })
 
   it('follows a leader that has lost records, and keeps them', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const first = await source({ dir, topics: { orders: {} } })
     produce(first, 'orders', 5)
-    const root = temporaryFolder()
-    await once(first, root)
+    const logDir = temporaryDir()
+    await once(first, logDir)
     await first.close()
     const log = Log.open(join(dir, 'orders-0'))
     log.truncateTo(6n)
     log.close()
     const second = await source({ dir, acceptLoss: true })
     produce(second, 'orders', 1)
-    const { notes } = await once(second, root)
+    const { notes } = await once(second, logDir)
     expect(notes).toEqual([
       expect.stringMatching(/lost offsets 6 to 14 of orders-0; .*-stray, and "kafkats restore /),
     ])
-    expect(logsOf(join(root, 'orders-0'))).toEqual(logsOf(join(dir, 'orders-0')))
-    const aside = readdirSync(root).filter((name) => name.endsWith('-stray'))
+    expect(logsOf(join(logDir, 'orders-0'))).toEqual(logsOf(join(dir, 'orders-0')))
+    const aside = readdirSync(logDir).filter((name) => name.endsWith('-stray'))
     expect(aside.length).toBe(1)
-    const kept = Log.open(join(root, aside[0] ?? ''), { readOnly: true })
+    const kept = Log.open(join(logDir, aside[0] ?? ''), { readOnly: true })
     expect(kept.logEndOffset).toBe(15n)
     kept.close()
   })
@@ -101,13 +101,13 @@ describe('a second run', () => {
     const broker = await source({ topics: { orders: {} } })
     const { topics } = broker.services
     produce(broker, 'orders', 2)
-    const root = temporaryFolder()
-    await once(broker, root)
+    const logDir = temporaryDir()
+    await once(broker, logDir)
     const old = broker.services.metadata.image.topics.get('orders')
     if (old !== undefined) deleteTopic(topics, old)
     topics.create('orders', 1, new Map())
     produce(broker, 'orders', 3)
-    const { notes, partitions } = await once(broker, root)
+    const { notes, partitions } = await once(broker, logDir)
     expect(notes).toEqual([expect.stringMatching(/^orders-0 was renamed to orders-0\..*-stray/)])
     expect(partitions[0]).toMatchObject({ partition: 'orders-0', logEndOffset: 9n })
     expect(partitions[0]?.topicId).not.toBe(old?.topicId)
@@ -120,20 +120,20 @@ describe('a mirror that runs', () => {
     const { topics, metadata, replicas } = broker.services
     produce(broker, 'orders', 3)
     await commit(broker, 'billing', 3n)
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const stop = new AbortController()
-    const running = once(broker, root, {
+    const running = once(broker, logDir, {
       once: false,
       topics: ['ord.*'],
       signal: stop.signal,
       refreshMs: 50,
     })
     const inMirror = (name: string): number =>
-      Object.values(logsOf(join(root, name))).join('').length
+      Object.values(logsOf(join(logDir, name))).join('').length
     const size = (name: string): number =>
       Object.values(logsOf(join(broker.logs.root, name))).join('').length
     await expect.poll(() => inMirror('orders-0')).toBe(size('orders-0'))
-    await expect.poll(() => committed(root, 'billing')).toBe(3n)
+    await expect.poll(() => committed(logDir, 'billing')).toBe(3n)
     const target = replicas.partition('orders', 0)
     if (typeof target !== 'string') runToCompletion(replicas.deleteRecords(target, 4n))
     broker.intercept('Fetch', failNext(1, 'NOT_LEADER_OR_FOLLOWER'))
@@ -147,7 +147,7 @@ describe('a mirror that runs', () => {
     for (const name of ['orders-0', 'orders-1', 'orders2-0']) {
       await expect.poll(() => inMirror(name)).toBe(size(name))
     }
-    await expect.poll(() => committed(root, 'billing')).toBe(14n)
+    await expect.poll(() => committed(logDir, 'billing')).toBe(14n)
     stop.abort()
     const { partitions, notes } = await running
     expect(notes).toEqual([expect.stringMatching(/^removed the records at 4 offsets of orders-0/)])
@@ -156,7 +156,7 @@ describe('a mirror that runs', () => {
       { partition: 'orders-1', logEndOffset: 3n },
       { partition: 'orders2-0', logEndOffset: 3n },
     ])
-    const mirrored = await served({ dir: root, readOnly: true })
+    const mirrored = await served({ dir: logDir, readOnly: true })
     expect(mirrored.services.metadata.image.topicConfigs.get('orders2')?.get('segment.bytes')).toBe(
       '1048576',
     )
@@ -171,21 +171,23 @@ describe('what is refused', () => {
       const { exitStatus, stderr } = await runCommand(Mirror, argv)
       return [exitStatus, stderr]
     }
-    const root = temporaryFolder()
-    expect(await run(root, ...target, '--topic', 'nothing')).toEqual([
+    const logDir = temporaryDir()
+    expect(await run(logDir, ...target, '--topic', 'nothing')).toEqual([
       1,
       expect.stringContaining('UNKNOWN_TOPIC_OR_PARTITION'),
     ])
-    expect(await run(root, ...target, '--topic', '(')).toEqual([2, expect.stringContaining('"("')])
-    expect(readdirSync(root)).toEqual([])
-    const used = temporaryFolder()
+    expect(await run(logDir, ...target, '--topic', '(')).toEqual([
+      2,
+      expect.stringContaining('"("'),
+    ])
+    expect(readdirSync(logDir)).toEqual([])
+    const used = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0', 'keyed-0'), join(used, 'keyed-0'), { recursive: true })
     expect(await run(used, ...target)).toEqual([2, expect.stringContaining('is not a mirror')])
-    await once(broker, root)
+    await once(broker, logDir)
     const other = await source()
-    expect(await run(root, '--bootstrap-server', addressOf(other), '--once', '--keep=0')).toEqual([
-      2,
-      expect.stringContaining('is a mirror of the cluster'),
-    ])
+    expect(await run(logDir, '--bootstrap-server', addressOf(other), '--once', '--keep=0')).toEqual(
+      [2, expect.stringContaining('is a mirror of the cluster')],
+    )
   })
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { CorruptBatchError } from '../../src/base/errors.ts'
-import { MirrorFolder } from '../../src/mirror/folder.ts'
+import { MirrorDir } from '../../src/mirror/folder.ts'
 import { fillGap } from '../../src/mirror/gap.ts'
 import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { readRecords } from '../../src/operations/index.ts'
@@ -14,9 +14,9 @@ import {
   Log,
   logFileName,
   MIRROR_STATE_NAME,
-  REPLACED_TOPICS_FOLDER,
+  REPLACED_TOPICS_DIR,
 } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { commit, once, produce, source } from '../support/mirrored.ts'
 import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'
@@ -27,7 +27,7 @@ import { deleteTopic } from '../support/whole-steps.ts'
 const DAY_MS = 86_400_000
 const FIRST_MS = Date.UTC(2026, 0, 1)
 const timeOf = (offset: number): string => new Date(FIRST_MS + offset * 1000).toISOString()
-const fresh = (name: string): string => join(temporaryFolder(), name)
+const fresh = (name: string): string => join(temporaryDir(), name)
 
 async function kafkats(name: string, ...argv: string[]) {
   const { stdout, stderr, exitStatus } = await runCommand(await commandNamed(name), argv)
@@ -45,20 +45,22 @@ async function scene(keepMs = Infinity, segmentMs = DAY_MS) {
   const config = { 'retention.ms': '-1', 'segment.ms': String(segmentMs) }
   const broker: Broker = await source({ topics: { orders: { config } } })
   const { replicas, topics, metadata } = broker.services
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const partition = () => {
     const found = replicas.partition('orders', 0)
     if (typeof found === 'string') throw new Error(found)
     return found
   }
   const run = (day: number, options: MirrorOptions = {}) =>
-    once(broker, root, { ...options, keepMs, now: () => day * DAY_MS }).catch((error: unknown) => {
-      // The run reports its gap.
-      if (!(error instanceof CorruptBatchError)) throw error
-    })
+    once(broker, logDir, { ...options, keepMs, now: () => day * DAY_MS }).catch(
+      (error: unknown) => {
+        // The run reports its gap.
+        if (!(error instanceof CorruptBatchError)) throw error
+      },
+    )
   return {
     broker,
-    root,
+    root: logDir,
     run,
     fillTo: async (end: number) => {
       for (let n = Number(partition().log.logEndOffset); n < end; n++)
@@ -92,7 +94,7 @@ describe('a gap', () => {
   const GAP = /offsets 10 to 24 are lost from .*?: the mirror lacks them/
 
   it('gives status 3 and the other records to each reader whose range has it', async () => {
-    const { root, dir } = await withGap()
+    const { root: logDir, dir } = await withGap()
     for (const [flags, count] of [
       ['', 25],
       ['--isolation=read_committed', 25],
@@ -110,19 +112,19 @@ describe('a gap', () => {
       expect(stderr.match(/the mirror lacks/g), stderr).toHaveLength(1)
     }
     for (const [name = '', ...argv] of [
-      ['read', root, '--count'],
-      ['export', root, '--output', fresh('all.ndjson')],
+      ['read', logDir, '--count'],
+      ['export', logDir, '--output', fresh('all.ndjson')],
       ['copy', dir, fresh('copy')],
       ['copy', dir, fresh('copy'), '--topic=orders', '--partitions=1'],
-      ['adopt', root, '--into', fresh('adopted')],
+      ['adopt', logDir, '--into', fresh('adopted')],
       ['stream', dir, '--to=-'],
       ['stream', dir, '--to=-', '--offset=9', '--max-bytes=300'],
     ]) {
       const { exitStatus, stderr } = await kafkats(name, ...argv)
       expect([name, exitStatus, stderr.split(GAP).length - 1]).toEqual([name, 3, 1])
     }
-    await expect(collected(readRecords(root))).rejects.toThrow('offsets 10 to 24')
-    expect(await collected(readRecords(root, { skipDamaged: true }))).toHaveLength(25)
+    await expect(collected(readRecords(logDir))).rejects.toThrow('offsets 10 to 24')
+    expect(await collected(readRecords(logDir, { skipDamaged: true }))).toHaveLength(25)
   })
 
   it('is found in a piece that a worker has read', async () => {
@@ -139,7 +141,7 @@ describe('a gap', () => {
   })
 
   it('leaves the other ranges, and the commands that describe files, as they are', async () => {
-    const { root, dir } = await withGap()
+    const { root: logDir, dir } = await withGap()
     for (const flag of [
       '--offset=25',
       '--last=15',
@@ -152,77 +154,77 @@ describe('a gap', () => {
     for (const flag of ['--offset=25', '--max-bytes=300'])
       expect(await kafkats('stream', dir, '--to=-', flag)).toMatchObject({ exitStatus: 0 })
     for (const name of ['verify', 'info', 'topics', 'offsets'])
-      expect([name, (await kafkats(name, root)).exitStatus]).toEqual([name, 0])
+      expect([name, (await kafkats(name, logDir)).exitStatus]).toEqual([name, 0])
   })
 
   it('is adopted with consent, and then is no fault of the copy', async () => {
-    const [{ root }, adopted] = [await withGap(), fresh('adopted')]
-    expect((await kafkats('adopt', root, '--into', adopted, '--accept-loss')).exitStatus).toBe(0)
+    const [{ root: logDir }, adopted] = [await withGap(), fresh('adopted')]
+    expect((await kafkats('adopt', logDir, '--into', adopted, '--accept-loss')).exitStatus).toBe(0)
     const read = await kafkats('read', adopted, '--count')
     expect(read).toMatchObject({ exitStatus: 0, stdout: '25\n' })
   })
 
   it('is restored only with --skip-damaged, or up to a time before it', async () => {
-    const [{ root }, target] = [await withGap(), await newTarget()]
-    expect((await target.restore(root)).exitStatus).toBe(3)
+    const [{ root: logDir }, target] = [await withGap(), await newTarget()]
+    expect((await target.restore(logDir)).exitStatus).toBe(3)
     expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
     const early = [`--until-timestamp=${timeOf(9)}`, '--rename=orders=early']
-    expect((await target.restore(root, ...early)).exitStatus).toBe(0)
-    const { exitStatus, stderr } = await target.restore(root, '--skip-damaged')
+    expect((await target.restore(logDir, ...early)).exitStatus).toBe(0)
+    const { exitStatus, stderr } = await target.restore(logDir, '--skip-damaged')
     expect([exitStatus, stderr]).toEqual([3, expect.not.stringContaining('--skip-damaged')])
     expect(await target.records('orders')).toHaveLength(25)
   })
 
   it('shows without the state, after an erasure, and in a copy that was set aside', async () => {
-    const { broker, root, run, drop } = await withGap()
-    const early = temporaryFolder()
-    cpSync(root, early, { recursive: true })
+    const { broker, root: logDir, run, drop } = await withGap()
+    const early = temporaryDir()
+    cpSync(logDir, early, { recursive: true })
     rmSync(join(early, MIRROR_STATE_NAME))
     expect((await kafkats('read', early)).stderr).toMatch(GAP)
-    const erased = await kafkats('erase', root, '--topic=orders', '--key=k3', '--no-backup')
+    const erased = await kafkats('erase', logDir, '--topic=orders', '--key=k3', '--no-backup')
     expect(erased.exitStatus).toBe(0)
-    expect((await kafkats('read', root)).stderr).toMatch(GAP)
+    expect((await kafkats('read', logDir)).stderr).toMatch(GAP)
     drop()
     broker.services.topics.create('orders', 1, new Map())
     await run(2)
-    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
     expect((await kafkats('read', join(parent, ...readdirSync(parent)))).stderr).toMatch(GAP)
-    expect((await kafkats('read', root)).exitStatus).toBe(0)
+    expect((await kafkats('read', logDir)).exitStatus).toBe(0)
   })
 
   it('ends when --keep has removed it', async () => {
-    const { root, run } = await withGap(7 * DAY_MS)
+    const { root: logDir, run } = await withGap(7 * DAY_MS)
     await run(7)
-    expect((await kafkats('read', root)).exitStatus).toBe(3)
+    expect((await kafkats('read', logDir)).exitStatus).toBe(3)
     await run(8)
     const whole = { exitStatus: 0, stdout: '15\n', stderr: '' }
-    expect(await kafkats('read', root, '--count')).toEqual(whole)
-    expect((await (await newTarget()).restore(root)).exitStatus).toBe(0)
+    expect(await kafkats('read', logDir, '--count')).toEqual(whole)
+    expect((await (await newTarget()).restore(logDir)).exitStatus).toBe(0)
   })
 
   it('counts before the first record of a topic that was empty', async () => {
-    const { root, run, fillTo, purge } = await scene()
+    const { root: logDir, run, fillTo, purge } = await scene()
     await run(0)
     await fillTo(9)
     purge(5n)
     await run(1)
-    const { exitStatus, stdout, stderr } = await kafkats('read', root, '--count')
+    const { exitStatus, stdout, stderr } = await kafkats('read', logDir, '--count')
     expect([exitStatus, stdout, stderr]).toEqual([3, '4\n', expect.stringContaining('0 to 4')])
   })
 
   it('counts for a lost first segment, until --keep would have removed that', async () => {
-    const { root, run, fillTo, purge } = await scene(7 * DAY_MS, 2500)
+    const { root: logDir, run, fillTo, purge } = await scene(7 * DAY_MS, 2500)
     await fillTo(9)
     await run(0)
     purge(3n)
-    rmSync(join(root, 'orders-0', logFileName(0n)))
+    rmSync(join(logDir, 'orders-0', logFileName(0n)))
     const loss = { topic: 'orders', partition: 0, from: 0n, to: 3n, isWholeLog: false }
     await run(1, { findLosses: () => [{ ...loss, where: 'start' }] })
-    const dir = join(root, 'orders-0')
+    const dir = join(logDir, 'orders-0')
     const { exitStatus, stdout, stderr } = await kafkats('read', dir, '--count')
     expect([exitStatus, stdout, stderr]).toEqual([3, '6\n', expect.stringContaining('0 to 2')])
     expect((await kafkats('read', dir, '--offset=3')).exitStatus).toBe(0)
-    expect((await (await newTarget()).restore(root)).exitStatus).toBe(3)
+    expect((await (await newTarget()).restore(logDir)).exitStatus).toBe(3)
     await run(8)
     expect((await kafkats('read', dir)).exitStatus).toBe(0)
   })
@@ -231,37 +233,37 @@ describe('a gap', () => {
     [2n, 'offset 1 is lost'],
     [9n, 'offsets 1 to 8 are lost'],
   ])('up to %d is named once, also where it ends a transaction', async (end, text) => {
-    const { root, run } = await scene()
+    const { root: logDir, run } = await scene()
     await run(0)
-    rmSync(join(root, MIRROR_STATE_NAME))
-    const log = Log.open(join(root, 'orders-0'))
+    rmSync(join(logDir, MIRROR_STATE_NAME))
+    const log = Log.open(join(logDir, 'orders-0'))
     const producer = { producerId: 7n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
     const builder = new BatchBuilder({ ...producer, partitionLeaderEpoch: 0 })
     builder.append(BigInt(FIRST_MS), { key: null, value: null })
     log.appendAsFollower(builder.build() ?? Buffer.alloc(0))
     fillGap(log, end)
     log.close()
-    const { exitStatus, stderr } = await kafkats('read', root)
+    const { exitStatus, stderr } = await kafkats('read', logDir)
     expect([exitStatus, stderr.match(/offsets? [\d to]+ (is|are) lost/g)]).toEqual([3, [text]])
   })
 
   it('does not count in a repartition topic of Kafka Streams', async () => {
-    const { root, dir } = await withGap()
-    renameSync(dir, join(root, 'app-repartition-0'))
-    rmSync(join(root, MIRROR_STATE_NAME))
-    expect((await kafkats('read', join(root, 'app-repartition-0'))).exitStatus).toBe(0)
+    const { root: logDir, dir } = await withGap()
+    renameSync(dir, join(logDir, 'app-repartition-0'))
+    rmSync(join(logDir, MIRROR_STATE_NAME))
+    expect((await kafkats('read', join(logDir, 'app-repartition-0'))).exitStatus).toBe(0)
   })
 
   it('is not assumed of a topic that was complete, and was deleted while a run was behind', async () => {
-    const { root, run, stoppedRun, fillTo, drop } = await scene()
+    const { root: logDir, run, stoppedRun, fillTo, drop } = await scene()
     await fillTo(10)
     await run(0)
     await stoppedRun(1)
-    expect(await kafkats('read', root, '--count')).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect(await kafkats('read', logDir, '--count')).toMatchObject({ exitStatus: 0, stderr: '' })
     drop()
     await run(2)
-    expect((await kafkats('read', root)).exitStatus).toBe(0)
-    expect((await (await newTarget()).restore(root)).exitStatus).toBe(0)
+    expect((await kafkats('read', logDir)).exitStatus).toBe(0)
+    expect((await (await newTarget()).restore(logDir)).exitStatus).toBe(0)
   })
 })
 
@@ -287,28 +289,28 @@ describe('a topic that was never complete', () => {
   }
 
   it('is refused until a run has reached its end, unless nothing was recorded', async () => {
-    const { root, run, stoppedRun, fillTo } = await scene()
+    const { root: logDir, run, stoppedRun, fillTo } = await scene()
     await fillTo(10)
     await stoppedRun(0)
-    await expectRefused(root)
-    await expectRefused(join(root, 'orders-0'))
-    expect((await kafkats('erase', root, '--topic=orders', '--key=k3')).exitStatus).toBe(0)
-    const early = temporaryFolder()
-    cpSync(root, early, { recursive: true })
+    await expectRefused(logDir)
+    await expectRefused(join(logDir, 'orders-0'))
+    expect((await kafkats('erase', logDir, '--topic=orders', '--key=k3')).exitStatus).toBe(0)
+    const early = temporaryDir()
+    cpSync(logDir, early, { recursive: true })
     rmSync(join(early, MIRROR_STATE_NAME))
     await run(1)
-    for (const whole of [root, early]) expect((await kafkats('read', whole)).exitStatus).toBe(0)
+    for (const whole of [logDir, early]) expect((await kafkats('read', whole)).exitStatus).toBe(0)
   })
 
   it('is refused after a crash that comes as soon as it has its directories', async () => {
-    const { root, run, fillTo } = await scene()
+    const { root: logDir, run, fillTo } = await scene()
     await fillTo(10)
-    const killed = temporaryFolder()
-    const update = vi.spyOn(MirrorFolder.prototype, 'update')
-    update.mockImplementation(function (this: MirrorFolder, topics) {
+    const killed = temporaryDir()
+    const update = vi.spyOn(MirrorDir.prototype, 'update')
+    update.mockImplementation(function (this: MirrorDir, topics) {
       update.mockRestore()
       const strays = this.update(topics)
-      cpSync(root, killed, { recursive: true })
+      cpSync(logDir, killed, { recursive: true })
       return strays
     })
     await run(0)
@@ -316,51 +318,51 @@ describe('a topic that was never complete', () => {
   })
 
   it('is refused in the copy that was set aside', async () => {
-    const { broker, root, run, stoppedRun, fillTo, drop } = await scene()
+    const { broker, root: logDir, run, stoppedRun, fillTo, drop } = await scene()
     await fillTo(10)
     await stoppedRun(0)
     drop()
     broker.services.topics.create('orders', 1, new Map())
     await run(1)
-    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
     await expectRefused(join(parent, ...readdirSync(parent)))
-    expect((await kafkats('read', root)).exitStatus).toBe(0)
+    expect((await kafkats('read', logDir)).exitStatus).toBe(0)
   })
 })
 
 describe('diff of a broker and its mirror', () => {
   async function mirrored(options: MirrorOptions) {
-    const [dir, root] = [temporaryFolder(), temporaryFolder()]
+    const [dir, logDir] = [temporaryDir(), temporaryDir()]
     const broker = await source({ dir, topics: { orders: { partitions: 2 } } })
     produce(broker, 'orders', 2)
     await commit(broker, 'billing', 3n)
-    await once(broker, root, options)
+    await once(broker, logDir, options)
     await broker.close()
-    return { dir, root }
+    return { dir, root: logDir }
   }
 
   it('leaves out what the mirror does not copy, and finds a partition that it lacks', async () => {
-    const { dir, root } = await mirrored({})
+    const { dir, root: logDir } = await mirrored({})
     for (const paths of [
-      [dir, root],
-      [root, dir],
+      [dir, logDir],
+      [logDir, dir],
     ])
       expect(await kafkats('diff', ...paths)).toMatchObject({
         exitStatus: 0,
         stdout: '2 partitions are the same.\n',
       })
-    expect((await kafkats('diff', dir, root, '--topic=__consumer_offsets')).exitStatus).toBe(4)
-    rmSync(join(root, 'orders-0'), { recursive: true })
-    expect((await kafkats('diff', dir, root)).exitStatus).toBe(4)
+    expect((await kafkats('diff', dir, logDir, '--topic=__consumer_offsets')).exitStatus).toBe(4)
+    rmSync(join(logDir, 'orders-0'), { recursive: true })
+    expect((await kafkats('diff', dir, logDir)).exitStatus).toBe(4)
   })
 
   it('compares the internal topics of a mirror that copies them', async () => {
-    const { dir, root } = await mirrored({ internal: true })
-    expect(await kafkats('diff', dir, root)).toMatchObject({
+    const { dir, root: logDir } = await mirrored({ internal: true })
+    expect(await kafkats('diff', dir, logDir)).toMatchObject({
       exitStatus: 0,
       stdout: '3 partitions are the same.\n',
     })
-    rmSync(join(root, '__consumer_offsets-0'), { recursive: true })
-    expect((await kafkats('diff', dir, root)).exitStatus).toBe(4)
+    rmSync(join(logDir, '__consumer_offsets-0'), { recursive: true })
+    expect((await kafkats('diff', dir, logDir)).exitStatus).toBe(4)
   })
 })

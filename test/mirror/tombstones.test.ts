@@ -13,9 +13,9 @@ import {
   diskFileSystem,
   Log,
   MIRROR_STATE_NAME,
-  REPLACED_TOPICS_FOLDER,
+  REPLACED_TOPICS_DIR,
 } from '../../src/storage/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, source } from '../support/mirrored.ts'
 import { part } from '../support/part.ts'
@@ -32,7 +32,7 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
     ...{ 'delete.retention.ms': '500', 'segment.ms': '1' },
   }
   let broker = await source({ topics: { orders: { partitions: 2, config } } })
-  const [dir, root] = [broker.logs.root, temporaryFolder()]
+  const [dir, logDir] = [broker.logs.root, temporaryDir()]
   let timestamp = 0
   let baseSequence = 0
   const putInTransaction = (word: string, value: string | null) => {
@@ -64,7 +64,7 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
       else await broker.seed('orders', [{ key, value, partition, timestamp: (timestamp += 10) }])
     }
   }
-  const run = async (options: MirrorOptions, into = root) => {
+  const run = async (options: MirrorOptions, into = logDir) => {
     using fetches = broker.intercept('Fetch', ({ body }) => {
       for (const each of body.isolationLevel === 1 ? body.topics[0].partitions : [])
         reread.add(each.partition)
@@ -79,7 +79,7 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
   await commit(broker, 'billing', 2n)
   await run(at(1000))
   return {
-    ...{ root, put, run },
+    ...{ root: logDir, put, run },
     broker: () => broker,
     /** The first pass dates the tombstones, and the second removes them. A marker is dated once its records are gone. */
     compact: async (passes = [1, 2]) => {
@@ -100,12 +100,12 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
   }
 }
 
-const stateOf = (root: string) =>
-  readMirrorState(diskFileSystem, root).topics.find(({ topic }) => topic === 'orders')
+const stateOf = (logDir: string) =>
+  readMirrorState(diskFileSystem, logDir).topics.find(({ topic }) => topic === 'orders')
 
-async function recordsIn(root: string): Promise<string> {
+async function recordsIn(logDir: string): Promise<string> {
   const { stdout, stderr, exitStatus } = await runCommand(Read, [
-    root,
+    logDir,
     '--topic=orders',
     '--template=%k=%s ',
   ])
@@ -113,30 +113,30 @@ async function recordsIn(root: string): Promise<string> {
   return stdout.trim().split(' ').sort().join(' ')
 }
 
-function copiesAside(root: string): string[] {
-  if (!readdirSync(root).includes(REPLACED_TOPICS_FOLDER)) return []
-  const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+function copiesAside(logDir: string): string[] {
+  if (!readdirSync(logDir).includes(REPLACED_TOPICS_DIR)) return []
+  const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
   return readdirSync(parent).map((name) => join(parent, name))
 }
 
 it('reads nothing again if it is on time, or if nothing was compacted', async () => {
-  const { root, put, run, compact } = await mirrored()
-  const uncleaned = temporaryFolder()
-  cpSync(root, uncleaned, { recursive: true })
+  const { root: logDir, put, run, compact } = await mirrored()
+  const uncleaned = temporaryDir()
+  cpSync(logDir, uncleaned, { recursive: true })
   await put('a=2 a=3')
   expect(await run(LATE, uncleaned)).toEqual({ notes: [], reread: [] })
   await compact()
   expect(await run(ON_TIME)).toEqual({ notes: [], reread: [] })
-  expect(await run(LATE, temporaryFolder())).toEqual({ notes: [], reread: [] })
+  expect(await run(LATE, temporaryDir())).toEqual({ notes: [], reread: [] })
 })
 
 it.each(['a=2 a=3', 'a a=3'])('keeps a late copy after %s', async (pairs) => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put(pairs)
   await compact()
   expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
-  expect(await recordsIn(root)).toBe('a=1 a=3 b=1 c=1 z=1 z=1')
-  expect(stateOf(root)).toMatchObject({ mayLackTombstones: false, lastCompleteTimestamp: 1500 })
+  expect(await recordsIn(logDir)).toBe('a=1 a=3 b=1 c=1 z=1 z=1')
+  expect(stateOf(logDir)).toMatchObject({ mayLackTombstones: false, lastCompleteTimestamp: 1500 })
   expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
 })
 
@@ -150,18 +150,18 @@ const MIRRORS = [
 it.each(part(MIRRORS, 3))(
   'copies a topic anew that has missed a tombstone, with %o',
   async (options) => {
-    const { root, put, run, compact } = await mirrored(options)
+    const { root: logDir, put, run, compact } = await mirrored(options)
     await put('a b=2')
     await compact()
     const { notes } = await run(LATE)
-    const [aside, ...others] = copiesAside(root)
+    const [aside, ...others] = copiesAside(logDir)
     expect([notes, others]).toEqual([[expect.stringContaining(aside)], []])
-    expect(await recordsIn(root)).toBe('b=2 c=1 z=1 z=1')
+    expect(await recordsIn(logDir)).toBe('b=2 c=1 z=1 z=1')
     expect(await recordsIn(aside)).toBe('a=1 b=1 b=2 c=1 z=1 z=1')
-    expect(committed(root, 'billing')).toBe(2n)
-    expect(readMirrorState(diskFileSystem, root).isComplete).toBe(true)
-    expect([root, aside].map((each) => stateOf(each).mayLackTombstones)).toEqual([false, true])
-    for (const dir of [root, aside]) await succeeds(Verify, dir, '--fail-on=warning')
+    expect(committed(logDir, 'billing')).toBe(2n)
+    expect(readMirrorState(diskFileSystem, logDir).isComplete).toBe(true)
+    expect([logDir, aside].map((each) => stateOf(each).mayLackTombstones)).toEqual([false, true])
+    for (const dir of [logDir, aside]) await succeeds(Verify, dir, '--fail-on=warning')
     expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
   },
 )
@@ -177,20 +177,20 @@ it.each([
   ['+a=2', '+COMMIT b=2 b=3', 'a=1 a=2 b=1 b=3 c=1', 0],
   ['+a=2 +ABORT b', 'a=3 a=4', 'a=1 a=4 b= b=1 c=1', 0],
 ])('judges a copy that ends in %s, and is late for %s', async (copied, late, records, aside) => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put(copied)
   await run(at(1000))
   await put(late)
   await compact([1, 2, 3])
   expect((await run(LATE)).reread).toEqual([0])
-  expect((await recordsIn(root)).replaceAll(' z=1', '')).toBe(records)
-  expect(copiesAside(root)).toHaveLength(aside)
+  expect((await recordsIn(logDir)).replaceAll(' z=1', '')).toBe(records)
+  expect(copiesAside(logDir)).toHaveLength(aside)
 })
 
 it.each(['', '+COMMIT', '+ABORT'])(
   'keeps a copy with a transaction that is followed by "%s" during the comparison',
   async (end) => {
-    const { root, broker, put, run, compact } = await mirrored()
+    const { root: logDir, broker, put, run, compact } = await mirrored()
     await put('a=2 a=3')
     await compact()
     await put('+b d=1')
@@ -200,19 +200,19 @@ it.each(['', '+COMMIT', '+ABORT'])(
       return 'pass'
     })
     expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
-    expect([hook.calls, stateOf(root).mayLackTombstones]).toEqual([1, false])
+    expect([hook.calls, stateOf(logDir).mayLackTombstones]).toEqual([1, false])
   },
 )
 
 it('does not count the keys that retention may have taken', async () => {
-  const { root, broker, put, run, compact } = await mirrored({ policy: 'compact,delete' })
+  const { root: logDir, broker, put, run, compact } = await mirrored({ policy: 'compact,delete' })
   await put('b=2 b=3')
   await compact()
   const admin = await adminOf(addressOf(broker()))
   await admin.fetchTopicOffsets('orders')
   await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '1' }] })
   expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
-  expect(await recordsIn(root)).toBe('a=1 b=1 b=3 c=1 z=1 z=1')
+  expect(await recordsIn(logDir)).toBe('a=1 b=1 b=3 c=1 z=1 z=1')
 })
 
 it.each([
@@ -220,33 +220,33 @@ it.each([
   [true, 'a', 'b=1 c=1 z=1 z=1'],
   [null, 'a', 'b=1 c=1 z=1 z=1'],
 ])('examines the mark %s of an earlier release after %s', async (mark, pairs, records) => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put(pairs)
   await compact()
   await run(ON_TIME)
-  const file = join(root, MIRROR_STATE_NAME)
+  const file = join(logDir, MIRROR_STATE_NAME)
   const field = '"mayLackTombstones":'
   writeFileSync(file, readFileSync(file, 'utf8').replace(`${field}false`, `${field}${mark}`))
   await run(ON_TIME)
-  expect([await recordsIn(root), stateOf(root).mayLackTombstones]).toEqual([records, false])
+  expect([await recordsIn(logDir), stateOf(logDir).mayLackTombstones]).toEqual([records, false])
 })
 
 it('fails while it cannot compare the keys, and mends the copy in the next run', async () => {
-  const { root, broker, put, run, compact } = await mirrored()
+  const { root: logDir, broker, put, run, compact } = await mirrored()
   await put('a')
   await compact()
   const hook = broker().intercept('Fetch', ({ body }) =>
     body.isolationLevel === 1 ? { error: 'TOPIC_AUTHORIZATION_FAILED' } : 'pass',
   )
   await expect(run(LATE)).rejects.toThrow('orders-0')
-  expect(stateOf(root)).toMatchObject({ mayLackTombstones: true, uncheckedPartitions: [0] })
+  expect(stateOf(logDir)).toMatchObject({ mayLackTombstones: true, uncheckedPartitions: [0] })
   hook.remove()
   await run(at(1501))
-  expect(await recordsIn(root)).toBe('b=1 c=1 z=1 z=1')
+  expect(await recordsIn(logDir)).toBe('b=1 c=1 z=1 z=1')
 })
 
 it('gives no table with status 0 from a copy that has missed a tombstone', async () => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put('a')
   await compact()
   await run(LATE)
@@ -255,25 +255,25 @@ it('gives no table with status 0 from a copy that has missed a tombstone', async
     const { exitStatus, stdout } = await runCommand(Read, [...argv, ...flags])
     return [exitStatus, stdout]
   }
-  const [aside] = copiesAside(root)
-  expect(await tableOf(root, '--topic=orders')).toEqual([0, 'bzc'])
+  const [aside] = copiesAside(logDir)
+  expect(await tableOf(logDir, '--topic=orders')).toEqual([0, 'bzc'])
   expect(await tableOf(aside, '--topic=orders')).toEqual([3, 'abzc'])
 })
 
 it('finishes the new copy after it was stopped', async () => {
-  const { root, broker, put, run, compact } = await mirrored()
+  const { root: logDir, broker, put, run, compact } = await mirrored()
   await put('a')
   await compact()
-  const [stop, killed] = [new AbortController(), temporaryFolder()]
+  const [stop, killed] = [new AbortController(), temporaryDir()]
   const hook = broker().intercept('Fetch', () => {
-    if (copiesAside(root).length === 0) return 'pass'
-    cpSync(root, killed, { recursive: true })
+    if (copiesAside(logDir).length === 0) return 'pass'
+    cpSync(logDir, killed, { recursive: true })
     stop.abort()
     return 'close'
   })
   await run({ ...LATE, signal: stop.signal })
   hook.remove()
-  for (const dir of [root, killed]) {
+  for (const dir of [logDir, killed]) {
     expect(stateOf(dir).lastCompleteTimestamp).toBeNull()
     expect(await run(LATE, dir)).toEqual({ notes: [], reread: [] })
     expect([await recordsIn(dir), copiesAside(dir).length]).toEqual(['b=1 c=1 z=1 z=1', 1])
@@ -281,26 +281,26 @@ it('finishes the new copy after it was stopped', async () => {
 })
 
 it('compares all partitions after a failure while it emptied them', async () => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put('a')
   await compact()
   using truncate = vi.spyOn(Log.prototype, 'truncateFullyAndStartAt')
   truncate.mockThrowOnce(new Error('killed'))
   await expect(run(LATE)).rejects.toThrow('killed')
   // Any partition may have lost its end, which the cluster has compacted since.
-  expect(stateOf(root).mayLackTombstones).toBe(true)
-  expect(stateOf(root).uncheckedPartitions).toBeUndefined()
+  expect(stateOf(logDir).mayLackTombstones).toBe(true)
+  expect(stateOf(logDir).uncheckedPartitions).toBeUndefined()
 })
 
 it('names a command that restores the earlier copy', async () => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put('a')
   await compact()
   await run(LATE)
-  const { stderr } = await runCommand(Read, [root, '--count'])
+  const { stderr } = await runCommand(Read, [logDir, '--count'])
   expect(stderr).toMatch(/^Note: earlier records of orders are left out; see\s"kafkats info /)
   expect(stderr).not.toContain('restore')
-  const note = (await runCommand(Info, [root])).stderr.replaceAll('\n', ' ')
+  const note = (await runCommand(Info, [logDir])).stderr.replaceAll('\n', ' ')
   expect(note).toContain('an earlier copy of orders is left out')
   const target = await source()
   const command = /"kafkats restore (.*?)"/.exec(note)[1].replace('HOST:PORT', addressOf(target))
@@ -309,13 +309,15 @@ it('names a command that restores the earlier copy', async () => {
 })
 
 it('copies a topic anew while it keeps running', async () => {
-  const { root, put, run, compact } = await mirrored()
+  const { root: logDir, put, run, compact } = await mirrored()
   await put('a')
   await compact()
   const stop = new AbortController()
   const running = run({ ...LATE, once: false, signal: stop.signal, refreshMs: 20 })
-  await expect.poll(() => stateOf(root)).toMatchObject({ wasCompacted: true, records: 'complete' })
+  await expect
+    .poll(() => stateOf(logDir))
+    .toMatchObject({ wasCompacted: true, records: 'complete' })
   stop.abort()
   await running
-  expect(await recordsIn(root)).toBe('b=1 c=1 z=1 z=1')
+  expect(await recordsIn(logDir)).toBe('b=1 c=1 z=1 z=1')
 })

@@ -3,13 +3,13 @@ import Assign from '../../src/commands/assign.ts'
 import {
   ASSIGNOR_NAMES,
   simulate,
-  type GroupProtocol,
+  type RebalanceProtocol,
   type SimulatedStep,
 } from '../../src/operations/assign/simulation.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const rows = Object.entries(ASSIGNOR_NAMES).flatMap(([protocol, names]) =>
-  names.map((assignor) => [protocol as GroupProtocol, assignor] as const),
+  names.map((assignor) => [protocol as RebalanceProtocol, assignor] as const),
 )
 
 function partitionsOf({ members }: SimulatedStep): string[] {

@@ -8,8 +8,8 @@ import Append from '../../src/commands/append.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -22,17 +22,17 @@ const SCHEMA = JSON.stringify({
 })
 
 /** Writes the orders with these numbers in Avro, and their schema as a registry does. */
-async function writeOrders(root: string, numbers: readonly number[]): Promise<void> {
+async function writeOrders(logDir: string, numbers: readonly number[]): Promise<void> {
   const lines = numbers.map((n) =>
     JSON.stringify({ value: { base64: Buffer.of(0, 0, 0, 0, 1, 2 * n).toString('base64') } }),
   )
-  await runCommand(Append, [join(root, 't-0'), '--input=ndjson'], { stdin: lines.join('\n') })
+  await runCommand(Append, [join(logDir, 't-0'), '--input=ndjson'], { stdin: lines.join('\n') })
   const stdin = JSON.stringify({ subject: 't-value', version: 1, id: 1, schema: SCHEMA })
-  await runCommand(Append, [join(root, '_schemas-0')], { stdin })
+  await runCommand(Append, [join(logDir, '_schemas-0')], { stdin })
 }
 
 async function backupOf(numbers: readonly number[]): Promise<string> {
-  const cwd = temporaryFolder()
+  const cwd = temporaryDir()
   await writeOrders(join(cwd, 'data'), numbers)
   execFileSync('tar', ['-czf', 'backup.tar.gz', 'data'], { cwd })
   return join(cwd, 'backup.tar.gz')
@@ -52,11 +52,11 @@ it('two archives are read at once, each with the schemas in it, and the disk sho
 it('the schemas may be on another disk of the node', async () => {
   const { first, second } = jbodNode()
   // No command writes a partition that the node's metadata log does not list.
-  const made = temporaryFolder()
+  const made = temporaryDir()
   await writeOrders(made, [1, 2, 3])
   cpSync(join(made, 't-0'), join(first, 't-0'), { recursive: true })
   cpSync(join(made, '_schemas-0'), join(second, '_schemas-0'), { recursive: true })
-  const output = join(temporaryFolder(), 'orders.ndjson')
+  const output = join(temporaryDir(), 'orders.ndjson')
   await exportRecords([first, second], { topic: 't', valueDecoder: 'avro', where: 'n = 2', output })
   expect(JSON.parse(readFileSync(output, 'utf8'))).toMatchObject({ value: { n: 2 } })
 })
@@ -73,13 +73,13 @@ it('encrypted tiered storage is read with remoteKeys', async () => {
 })
 
 it('an archive that is cut short is a finding, a note or an error', async () => {
-  const archive = join(temporaryFolder(), 'cut.tar')
+  const archive = join(temporaryDir(), 'cut.tar')
   execFileSync('tar', ['-cf', archive, '-C', ROOT, 'keyed-0', 'orders-none-0'])
   writeFileSync(archive, readFileSync(archive).subarray(0, 100_001))
   expect((await verify(archive)).findings.map(({ code }) => code)).toContain('R2-damaged-object')
   await expect(readRecords(archive).next()).rejects.toThrow(CorruptObjectError)
   const onNote = vi.fn()
-  const output = join(temporaryFolder(), 'rest.csv')
+  const output = join(temporaryDir(), 'rest.csv')
   expect(
     (await exportRecords(archive, { topic: 'keyed', output, skipDamaged: true, onNote })).records,
   ).toBe(87)
@@ -90,12 +90,12 @@ describe('an unknown option', () => {
   it.each(['dryrun', 'dry_run', 'dry-run', 'dryRn', 'salvage', 'noBackup', 'remote'])(
     '%s is refused before anything changes',
     async (name) => {
-      const root = copyFixture('damaged/flip-mid-segment/before')
-      const before = folderState(root)
-      await expect(recover(root, { [name]: true, acceptLoss: true })).rejects.toThrow(
+      const logDir = copyFixture('damaged/flip-mid-segment/before')
+      const before = dirState(logDir)
+      await expect(recover(logDir, { [name]: true, acceptLoss: true })).rejects.toThrow(
         `recover has no option ${name}`,
       )
-      expect(folderState(root)).toEqual(before)
+      expect(dirState(logDir)).toEqual(before)
     },
   )
 

@@ -29,11 +29,11 @@ import {
 } from '../../src/operations/index.ts'
 import { stringify } from '../../src/render/json.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
-import { folderState } from '../support/folders/state.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { dirState } from '../support/folders/state.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { EXHAUSTIVE } from '../support/part.ts'
-import { rootWith } from '../support/readers.ts'
+import { logDirWith } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -59,9 +59,9 @@ async function all(
 /** Every operation reads all of this log directory, so it has few records. */
 const ROOT_FOR_PROGRESS = EXHAUSTIVE
   ? ROOT
-  : rootWith(temporaryFolder(), ['__consumer_offsets-0', 'appendtime-0', 'trimmed-0'])
+  : logDirWith(temporaryDir(), ['__consumer_offsets-0', 'appendtime-0', 'trimmed-0'])
 
-const outputFile = (name: string): string => join(temporaryFolder(), name)
+const outputFile = (name: string): string => join(temporaryDir(), name)
 
 describe('the result is what --json prints', () => {
   test.each([ROOT, DAMAGED])('of verify in %s', async (path) => {
@@ -123,17 +123,17 @@ describe('the result is what --json prints', () => {
   )
 })
 
-describe.each<[string, (root: string, options: OperationOptions) => Promise<unknown>]>([
+describe.each<[string, (logDir: string, options: OperationOptions) => Promise<unknown>]>([
   ['verify', verify],
-  ['verify in threads', (root, options) => verify(root, { ...options, threads: 2 })],
+  ['verify in threads', (logDir, options) => verify(logDir, { ...options, threads: 2 })],
   ['info', info],
   ['topics', topics],
   ['groups', groups],
-  ['recover', (root, options) => recover(root, { ...options, dryRun: true })],
-  ['readRecords', (root, options) => all(readRecords(root, options))],
+  ['recover', (logDir, options) => recover(logDir, { ...options, dryRun: true })],
+  ['readRecords', (logDir, options) => all(readRecords(logDir, options))],
   [
     'exportRecords',
-    (root, options) => exportRecords(root, { ...options, output: outputFile('all.csv') }),
+    (logDir, options) => exportRecords(logDir, { ...options, output: outputFile('all.csv') }),
   ],
 ])('%s', (name, operation) => {
   test('reports progress, and prints nothing', async () => {
@@ -186,22 +186,22 @@ test('notes go to onNote', async () => {
 })
 
 test('a summary that would be incomplete rejects, unless onError takes the damage', async () => {
-  const root = copyFixture(ROOT)
-  const dir = join(root, '__consumer_offsets-0')
+  const logDir = copyFixture(ROOT)
+  const dir = join(logDir, '__consumer_offsets-0')
   const log = join(dir, readdirSync(dir).find((name) => name.endsWith('.log')) ?? '')
   writeFileSync(log, readFileSync(log).fill(0xff, 70, 74))
-  await expect(groups(root)).rejects.toThrow(CorruptBatchError)
+  await expect(groups(logDir)).rejects.toThrow(CorruptBatchError)
   const onError = vi.fn()
-  expect(await groups(root, { onError })).not.toEqual([])
+  expect(await groups(logDir, { onError })).not.toEqual([])
   expect(onError).toHaveBeenCalledWith(expect.any(CorruptBatchError))
 })
 
 describe('recover', () => {
   test('removes valid records only with acceptLoss, and keeps them in a backup', async () => {
     const dir = copyFixture(DAMAGED)
-    const before = folderState(dir)
+    const before = dirState(dir)
     await expect(recover(dir)).rejects.toThrow(LossNotAcceptedError)
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     expect(await recover(dir, { acceptLoss: true })).toMatchObject({
       backup: expect.stringContaining('kafkats-cut-') as unknown,
     })
@@ -209,12 +209,12 @@ describe('recover', () => {
   })
 
   test('continues after a partition of a list that it refuses', async () => {
-    const root = temporaryFolder()
-    cpSync(DAMAGED, join(root, 'ledger-0'), { recursive: true })
-    cpSync(ORDERS, join(root, 'orders-0'), { recursive: true })
-    await expect(recover(root)).rejects.toThrow(LossNotAcceptedError)
+    const logDir = temporaryDir()
+    cpSync(DAMAGED, join(logDir, 'ledger-0'), { recursive: true })
+    cpSync(ORDERS, join(logDir, 'orders-0'), { recursive: true })
+    await expect(recover(logDir)).rejects.toThrow(LossNotAcceptedError)
     const onError = vi.fn()
-    expect(await recover(root, { onError })).toMatchObject([
+    expect(await recover(logDir, { onError })).toMatchObject([
       { error: { code: 'KAFKATS_LOSS_NOT_ACCEPTED' } },
       { logEndOffset: 2000n },
     ])
@@ -240,7 +240,7 @@ describe('readRecords', () => {
   })
 
   test('takes the numbers and Dates that `read` of `openLog` takes, as exportRecords does', async () => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await using log = await openLog(dir)
     await log.append([0, 1, 2, 3].map((n) => ({ value: 'v', timestamp: 1000 * n })))
     for (const range of [

@@ -16,7 +16,7 @@ test('a worker runs the jobs, and ends when the slots are closed', async () => {
   onTestFinished(async () => void (await worker.terminate()))
   worker.postMessage(slots.shared)
   const bytes = Buffer.alloc(50_000, 'some words ')
-  const slot = slots.give(GZIP, bytes) ?? NaN
+  const slot = slots.submit(GZIP, bytes) ?? NaN
   await expect.poll(() => slots.isDone(slot), { timeout: 60_000 }).toBe(true)
   expect(slots.resultOf(slot).equals(compress('gzip', bytes, GZIP))).toBe(true)
   slots.close()

@@ -39,11 +39,11 @@ function countRecords(area: Buffer): number {
 }
 
 describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('%s batches of a broker', (type) => {
-  const folder = new URL(`orders-${type}-0/`, BROKER)
-  const batches = readdirSync(folder)
+  const dir = new URL(`orders-${type}-0/`, BROKER)
+  const batches = readdirSync(dir)
     .filter((name) => name.endsWith('.log'))
     .sort()
-    .flatMap((name) => batchesOf(readFileSync(new URL(name, folder))))
+    .flatMap((name) => batchesOf(readFileSync(new URL(name, dir))))
 
   it('decompress to as many whole records as their headers state', () => {
     const packed = batches.filter((batch) => batch.codecId !== 0)

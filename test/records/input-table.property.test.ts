@@ -5,7 +5,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { findEncodeLoop, type RowsToEncode } from '../../src/records/encode-loop.ts'
 import { InputTable, KEY, VALUE } from '../../src/records/input-table.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
-import { summaryOf } from '../../src/records/record-summary.ts'
+import { recordSummaryOf } from '../../src/records/record-summary.ts'
 import { fuzz } from '../support/fuzz.ts'
 
 /** Its middle reads as doubles that are signalling NaNs. */
@@ -28,7 +28,7 @@ const records = fc.array(fc.record({ key: fc.option(part), value: part, headers,
 
 /** What the builder has noted about the records of a batch, and what its bytes say. */
 function summariesOf(batch: Buffer = expect.fail('the batch is empty')) {
-  const summaryIn = (bytes: Buffer) => summaryOf(new RecordBatch(bytes), {})
+  const summaryIn = (bytes: Buffer) => recordSummaryOf(new RecordBatch(bytes), {})
   return { noted: summaryIn(batch), read: summaryIn(Buffer.from(batch)) }
 }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../src/records/layout.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
-import { contextOf } from '../../src/records/record-context.ts'
+import { recordContextOf } from '../../src/records/record-context.ts'
 import { RecordTable } from '../../src/records/record-table.ts'
 import { runs } from '../support/part.ts'
 
@@ -52,7 +52,7 @@ function takenOf(table: RecordTable, buffers: readonly Buffer[]): number {
   ])
   expect(rows).toEqual(
     taken.flatMap((each, index) =>
-      Array.from(each.records(), (it) => [it, contextOf(each, null), index]),
+      Array.from(each.records(), (it) => [it, recordContextOf(each, null), index]),
     ),
   )
   return taken.length

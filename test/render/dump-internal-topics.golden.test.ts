@@ -2,16 +2,16 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
-import { dumpFile, topicOf } from '../../src/operations/dump/file.ts'
+import { dumpFile, topicOfFile } from '../../src/operations/dump/file.ts'
 import { withDecoder } from '../../src/sources/read/decoder-choice.ts'
 import { dumpTarget } from '../../src/sources/locate/file-target.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { kafkaFormat } from '../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../src/render/dump/ndjson.ts'
-import { textFormat } from '../../src/render/dump/text.ts'
+import { textDumpFormat } from '../../src/render/dump/text.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 /** What the decoders of kafka-dump-log.sh print where the recorded broker has no such topic; recorded from Kafka 4.1 and 4.4. */
 
@@ -23,7 +23,7 @@ function dump(path: string, format = kafkaFormat): string {
   const output = dumpFile(diskFileSystem, target, format, {
     deep: true,
     printData: true,
-    encodings: withDecoder({ key: 'utf8', value: 'utf8' }, 'auto', topicOf(target)),
+    encodings: withDecoder({ key: 'utf8', value: 'utf8' }, 'auto', topicOfFile(target)),
     asKafka: true,
     skipDamaged: false,
     isBeingWritten: false,
@@ -42,14 +42,14 @@ function logOf(
   topic: string,
   records: readonly (readonly [key: string | null, value: string | null])[],
 ): string {
-  const folder = join(temporaryFolder(), `${topic}-0`)
-  mkdirSync(folder)
+  const dir = join(temporaryDir(), `${topic}-0`)
+  mkdirSync(dir)
   const builder = new BatchBuilder({})
   const bytes = (text: string | null): Buffer | null =>
     text === null ? null : Buffer.from(text, 'base64')
   for (const [key, value] of records) builder.append(0n, { key: bytes(key), value: bytes(value) })
-  writeFileSync(join(folder, LOG), builder.build() ?? Buffer.alloc(0))
-  return join(folder, LOG)
+  writeFileSync(join(dir, LOG), builder.build() ?? Buffer.alloc(0))
+  return join(dir, LOG)
 }
 
 /** The text after the fields of the records themselves. */
@@ -116,13 +116,13 @@ it('types and versions of a newer Kafka', () => {
     'payload: Error at 1, skipping. Failed to deserialize record with type 0',
   ])
   // Their bytes are shown in the other formats.
-  expect(dump(groups, textFormat)).toContain('key     \\u{0}c\\u{1}\n')
+  expect(dump(groups, textDumpFormat)).toContain('key     \\u{0}c\\u{1}\n')
   expect(dump(groups, ndjsonFormat)).toContain('"key":"\\u0000c\\u0001"')
 })
 
 it('names and data in text and JSON', () => {
   const path = join(FIXTURES, 'broker-4.1.0/__consumer_offsets-0', LOG)
-  expect(dump(path, textFormat)).toContain(
+  expect(dump(path, textDumpFormat)).toContain(
     '      OffsetCommit {"group":"billing","topic":"payments","partition":0}\n' +
       '      {"offset":882,"leaderEpoch":0,"metadata":"","commitTimestamp":1795228480388}\n',
   )

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { dumpFile, topicOf } from '../../src/operations/dump/file.ts'
+import { dumpFile, topicOfFile } from '../../src/operations/dump/file.ts'
 import { withDecoder } from '../../src/sources/read/decoder-choice.ts'
 import { kafkaFormat } from '../../src/render/dump/kafka.ts'
 import { dumpTarget } from '../../src/sources/locate/file-target.ts'
@@ -21,7 +21,7 @@ function dump(path: string): { text: string; problems: string[] } {
   const output = dumpFile(diskFileSystem, target, kafkaFormat, {
     deep: true,
     printData: true,
-    encodings: withDecoder({ key: 'utf8', value: 'utf8' }, 'auto', topicOf(target)),
+    encodings: withDecoder({ key: 'utf8', value: 'utf8' }, 'auto', topicOfFile(target)),
     asKafka: true,
     skipDamaged: false,
     isBeingWritten: false,
@@ -34,18 +34,18 @@ function dump(path: string): { text: string; problems: string[] } {
   return { text: text.replaceAll(target.path, target.name), problems }
 }
 
-describe.each(PARTITIONS)('$path', ({ path, folder }) => {
+describe.each(PARTITIONS)('$path', ({ path, folder: dir }) => {
   it('is dumped as kafka-dump-log.sh does', () => {
     let files = 0
     for (const [name, text] of expectedDump(path)) {
-      const { text: ours, problems } = dump(join(folder, name))
+      const { text: ours, problems } = dump(join(dir, name))
       const expected = text.split('\n').map((line) => line.replace(BRACE, '$1'))
       expect(ours.split('\n'), name).toEqual(expected)
       expect(problems, name).toEqual([])
       files++
     }
     expect(files).toBe(
-      readdirSync(folder).filter((name) => /\.(log|(time|txn)?index|snapshot)$/.test(name)).length,
+      readdirSync(dir).filter((name) => /\.(log|(time|txn)?index|snapshot)$/.test(name)).length,
     )
   })
 })

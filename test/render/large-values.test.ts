@@ -11,12 +11,12 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
 import { kafkaFormat } from '../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../src/render/dump/ndjson.ts'
-import { textFormat } from '../../src/render/dump/text.ts'
+import { textDumpFormat } from '../../src/render/dump/text.ts'
 import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 import { recordFormat } from '../../src/render/record-format.ts'
 import { bytesToText } from '../../src/render/record-text.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { runs } from '../support/part.ts'
 
 /** More than half of a character, an escape or a malformed sequence on either side of where a piece ends. */
@@ -137,13 +137,13 @@ describe('a large value', () => {
   )
 
   it('is printed by dump piece by piece', async () => {
-    const path = join(temporaryFolder(), '00000000000000000000.log')
+    const path = join(temporaryDir(), '00000000000000000000.log')
     await fc.assert(
       fc.property(values, (value) => {
         writeFileSync(path, batchOf(value).buffer)
         const target = dumpTarget(path)
         if (target === undefined) expect.fail('not a log')
-        for (const format of [textFormat, kafkaFormat, ndjsonFormat]) {
+        for (const format of [textDumpFormat, kafkaFormat, ndjsonFormat]) {
           const pieces = dumpPieces(diskFileSystem, target, format, {
             deep: true,
             printData: true,

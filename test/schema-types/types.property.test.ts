@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { InvalidInputError } from '../../src/base/errors.ts'
 import { messagesOf } from '../../src/formats/decode/protobuf-indexes.ts'
-import { Comparison } from '../../src/schema-types/comparison.ts'
+import { SchemaComparison } from '../../src/schema-types/comparison.ts'
 import { validatorOf } from '../../src/schema-types/json/drafts.ts'
 import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
 import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
@@ -102,7 +102,7 @@ function jsonOf(list: number[]) {
 
 const parse = (type: string, text: string) => parseSchema({ type, text, references: [] })
 const reads = (reader: ParsedSchema, writer: ParsedSchema) =>
-  reader.problemsReading(writer.model, new Comparison()).length === 0
+  reader.problemsReading(writer.model, new SchemaComparison()).length === 0
 
 async function expectStable(type: string, schema: ParsedSchema) {
   for (const normalize of [false, true]) {

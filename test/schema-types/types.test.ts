@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { Comparison } from '../../src/schema-types/comparison.ts'
+import { SchemaComparison } from '../../src/schema-types/comparison.ts'
 import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
 import type { Schema } from '../../src/schema-types/schema.ts'
 import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
@@ -23,7 +23,7 @@ async function parsed(...given: Parameters<typeof schemaOf>) {
 /** The strictest level at which the new schema may follow the old one. */
 function levelOf(old: ParsedSchema, next: ParsedSchema) {
   const reads = (reader: ParsedSchema, writer: ParsedSchema) =>
-    Number(reader.problemsReading(writer.model, new Comparison()).length === 0)
+    Number(reader.problemsReading(writer.model, new SchemaComparison()).length === 0)
   expect([reads(old, old), reads(next, next)]).toEqual([1, 1])
   return ['NONE', 'BACKWARD', 'FORWARD', 'FULL'][reads(next, old) + 2 * reads(old, next)]
 }
@@ -59,7 +59,7 @@ describe('recorded verdicts', () => {
       ['backward', next, old],
       ['forward', old, next],
     ] as const) {
-      const problems = reader.problemsReading(writer.model, new Comparison())
+      const problems = reader.problemsReading(writer.model, new SchemaComparison())
       if (!pair[direction] || direction in (pair.breaks ?? {}))
         expect(problems, direction).not.toEqual([])
       else
@@ -332,9 +332,9 @@ describe('JSON Schema', () => {
     const having = (properties: object) => parsed('JSON', wrap(closed(properties)))
     const old = await having({ a: text })
     expect(levelOf(old, await having({ a: text, b: text }))).toBe('BACKWARD')
-    expect((await having({ a: integer })).problemsReading(old.model, new Comparison())).toEqual([
-      { path, text: 'the type "string" cannot be read as "integer"' },
-    ])
+    expect(
+      (await having({ a: integer })).problemsReading(old.model, new SchemaComparison()),
+    ).toEqual([{ path, text: 'the type "string" cannot be read as "integer"' }])
   })
 
   it('compares a wide allOf in few steps', async () => {

@@ -17,7 +17,7 @@ import { installedDependencies } from '../../scripts/archive/contents.ts'
 import { checkAddons, libatomicFor } from '../../scripts/archive/libraries.ts'
 import { portableNode, TARGETS } from '../../scripts/archive/node.ts'
 import { runChild } from '../../src/cli/child-command.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -50,10 +50,10 @@ function madeNode({
   libraries.forEach((name, i) => bytes.write(name, namesAt + 32 * i))
   bytes.write(glibc, namesAt + 200)
   bytes.write(`node.js/v${version}`, 900)
-  const folder = temporaryFolder()
-  writeFileSync(join(folder, 'LICENSE'), licence)
-  writeFileSync(join(folder, 'node'), bytes.subarray(0, length))
-  return join(folder, 'node')
+  const dir = temporaryDir()
+  writeFileSync(join(dir, 'LICENSE'), licence)
+  writeFileSync(join(dir, 'node'), bytes.subarray(0, length))
+  return join(dir, 'node')
 }
 
 describe('the Node of an archive', () => {
@@ -120,7 +120,7 @@ describe('the shared libraries of an archive', () => {
 
   test('are checked for each addon of the target', () => {
     const check = (made: Parameters<typeof madeNode>[0]): boolean => {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       cpSync(madeNode({ isLibrary: true, ...made }), join(dir, 'node_modules/codec/x.node'))
       return checkAddons(dir, TARGETS[0])
     }
@@ -131,48 +131,46 @@ describe('the shared libraries of an archive', () => {
 })
 
 test('a codec that npm has left out is a failure', () => {
-  expect(() => installedDependencies(temporaryFolder(), TARGETS[1])).toThrow(
+  expect(() => installedDependencies(temporaryDir(), TARGETS[1])).toThrow(
     /lz4-napi-linux-arm64-gnu, (?!.*(musl|x64))/,
   )
 })
 
 test('a failure keeps the earlier archive, and leaves no other file', () => {
-  const folder = temporaryFolder()
-  writeFileSync(join(folder, 'old.tar.gz'), 'earlier')
+  const dir = temporaryDir()
+  writeFileSync(join(dir, 'old.tar.gz'), 'earlier')
   const argv = ['scripts/archive/run.ts', 'old.tar.gz', '--node', madeNode(), '--package', 'no.tgz']
   const { status, stderr } = spawnSync(process.execPath, argv, {
     cwd: ROOT,
-    env: { ...process.env, INIT_CWD: folder, TMPDIR: folder },
+    env: { ...process.env, INIT_CWD: dir, TMPDIR: dir },
     encoding: 'utf8',
   })
-  expect(stderr).toContain(join(folder, 'no.tgz'))
+  expect(stderr).toContain(join(dir, 'no.tgz'))
   expect(status).toBe(1)
-  expect(readdirSync(folder)).toEqual(['old.tar.gz'])
-  expect(readFileSync(join(folder, 'old.tar.gz'), 'utf8')).toBe('earlier')
+  expect(readdirSync(dir)).toEqual(['old.tar.gz'])
+  expect(readFileSync(join(dir, 'old.tar.gz'), 'utf8')).toBe('earlier')
 })
 
 describe('the launcher', () => {
-  let folder: string
+  let dir: string
   const run = (line: string) =>
     spawnSync('/bin/sh', ['-c', `${line} 'a b' '' '*'`], {
-      cwd: folder,
-      env: { PATH: '', CDPATH: folder, self: 'mine' },
+      cwd: dir,
+      env: { PATH: '', CDPATH: dir, self: 'mine' },
       encoding: 'utf8',
     })
 
   beforeEach(() => {
     needLinux()
-    folder = realpathSync(temporaryFolder())
-    cpSync(join(ROOT, 'scripts/archive/launcher.sh'), join(folder, 'top/bin/kafkats'))
-    mkdirSync(join(folder, 'top/libexec'))
-    writeFileSync(
-      join(folder, 'top/libexec/node'),
-      '#!/bin/sh\nprintf "%s|" "$self" "$@"; exit 3',
-      { mode: 0o755 },
-    )
-    symlinkSync('top/bin', join(folder, 'directory'))
-    symlinkSync('directory/kafkats', join(folder, 'link'))
-    symlinkSync(join(folder, 'link'), join(folder, 'second'))
+    dir = realpathSync(temporaryDir())
+    cpSync(join(ROOT, 'scripts/archive/launcher.sh'), join(dir, 'top/bin/kafkats'))
+    mkdirSync(join(dir, 'top/libexec'))
+    writeFileSync(join(dir, 'top/libexec/node'), '#!/bin/sh\nprintf "%s|" "$self" "$@"; exit 3', {
+      mode: 0o755,
+    })
+    symlinkSync('top/bin', join(dir, 'directory'))
+    symlinkSync('directory/kafkats', join(dir, 'link'))
+    symlinkSync(join(dir, 'link'), join(dir, 'second'))
   })
 
   test.each([
@@ -182,7 +180,7 @@ describe('the launcher', () => {
     '"$PWD/second"',
     'cd ./top/bin; /bin/sh kafkats',
   ])('passes on the arguments, the environment and the status as %s', (line) => {
-    const stdout = `mine|${folder}/top/lib/kafkats/bin/run.js|a b||*|`
+    const stdout = `mine|${dir}/top/lib/kafkats/bin/run.js|a b||*|`
     expect(run(line)).toMatchObject({ stdout, stderr: '', status: 3 })
   })
 
@@ -191,11 +189,11 @@ describe('the launcher', () => {
     ['top', '/mine', '/mine:TOP/lib/shared'],
     ['a:b', '', '$ORIGIN/../lib/shared'],
   ])('in %s adds the packed libraries to the library path "%s"', (top, given, expected) => {
-    mkdirSync(join(folder, 'top/lib/shared'), { recursive: true })
-    writeFileSync(join(folder, 'top/libexec/node'), '#!/bin/sh\nprintf %s "$LD_LIBRARY_PATH"')
-    renameSync(join(folder, 'top'), join(folder, top))
+    mkdirSync(join(dir, 'top/lib/shared'), { recursive: true })
+    writeFileSync(join(dir, 'top/libexec/node'), '#!/bin/sh\nprintf %s "$LD_LIBRARY_PATH"')
+    renameSync(join(dir, 'top'), join(dir, top))
     const { stdout } = run(`LD_LIBRARY_PATH=${given} ${top}/bin/kafkats`)
-    expect(stdout).toBe(expected.replace('TOP', join(folder, top)))
+    expect(stdout).toBe(expected.replace('TOP', join(dir, top)))
   })
 
   test.each([
@@ -206,12 +204,12 @@ describe('the launcher', () => {
     vi.stubEnv('LD_LIBRARY_PATH', path)
     onTestFinished(() => void vi.unstubAllEnvs())
     const script = 'printf %s "${LD_LIBRARY_PATH-unset}$KAFKATS_LIBRARY_PATH" >"$0"'
-    await runChild(['/bin/sh', '-c', script, join(folder, 'seen')], {}, expect.unreachable)
-    expect(readFileSync(join(folder, 'seen'), 'utf8')).toBe(expected)
+    await runChild(['/bin/sh', '-c', script, join(dir, 'seen')], {}, expect.unreachable)
+    expect(readFileSync(join(dir, 'seen'), 'utf8')).toBe(expected)
   })
 
   test('says that a copy of it does not work', () => {
-    cpSync(join(folder, 'top/bin'), join(folder, 'copy'), { recursive: true })
+    cpSync(join(dir, 'top/bin'), join(dir, 'copy'), { recursive: true })
     const { stderr, status } = run('copy/kafkats')
     expect(stderr).toContain('instead of copying')
     expect(status).toBe(1)

@@ -26,7 +26,7 @@ import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-
 import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../src/server/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 
 const API_VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
@@ -42,7 +42,7 @@ afterEach(async () => {
 })
 
 async function start(options: Partial<BrokerOptions> = {}): Promise<Broker> {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0, ...options })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0, ...options })
   opened.push(() => broker.close())
   return broker
 }
@@ -363,7 +363,7 @@ describe('produce and fetch', () => {
   )
 
   it('a stop answers what waits, and the directory is as after a clean one', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await startBroker({ dir, port: 0 })
     const client = await connected(broker)
     await makeTopic(client, 'orders')
@@ -542,7 +542,7 @@ it('ListOffsets finds the ends and times', async () => {
 })
 
 it('a read-only broker serves what is there, and refuses to write', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const writer = await startBroker({ dir, port: 0 })
   const first = await connected(writer)
   await makeTopic(first, 'orders')
@@ -563,7 +563,7 @@ it.each([
   ['log.retention.hours', '1.5'],
   ['log.no.such.setting', '1'],
 ])('a broker does not start with %s=%s, and leaves no directory', async (name, value) => {
-  const dir = join(temporaryFolder(), 'root')
+  const dir = join(temporaryDir(), 'root')
   await expect(startBroker({ dir, port: 0, brokerConfig: { [name]: value } })).rejects.toThrow(
     InvalidConfigError,
   )

@@ -279,7 +279,7 @@ it('a fetch for which there is no room is answered instead of waiting, and the n
 it('a fetch keeps only the beginning of a long client id and rack', async () => {
   const broker = await served({ topics: { orders: {} } })
   const client = await connected(broker)
-  const concerns = vi.spyOn(broker.services.quotas.fetch, 'concerns')
+  const concerns = vi.spyOn(broker.services.quotas.fetch, 'hasLimit')
   const read = vi.spyOn(broker.services.replicas, 'read')
   client.clientId = 'c'.repeat(32_000)
   await client.call(FETCH, 12, { ...fetchOf([0n], 0), rackId: 'r'.repeat(32_000) })

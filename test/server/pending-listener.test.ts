@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { openPendingListener } from '../../src/server/pending-listener.ts'
-import { sharesOf } from '../../src/server/listen.ts'
+import { createSharedListenerLimits } from '../../src/server/listen.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 
@@ -10,7 +10,7 @@ const FRAME_BYTES = 100_000
 
 test('the requests of all listeners have the memory that one broker may take', async () => {
   const config = new BrokerConfig()
-  const shares = sharesOf(config, 2)
+  const shares = createSharedListenerLimits(config, 2)
   for (const name of ['INSIDE', 'OUTSIDE']) {
     const entrance = await openPendingListener({ name, port: 0 }, config, shares)
     atEndOfTest(() => entrance.close())

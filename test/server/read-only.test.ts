@@ -35,9 +35,9 @@ import Read from '../../src/commands/read.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
-import { folderState } from '../support/folders/state.ts'
+import { dirState } from '../support/folders/state.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures/', import.meta.url))
@@ -151,9 +151,9 @@ async function consume(
 
 describe('a log directory of a real broker', () => {
   it('serves all its topics, ids and bytes, and nothing in it changes', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true, preserveTimestamps: true })
-    const before = folderState(dir)
+    const before = dirState(dir)
     const { broker, client } = await mount(dir)
     const topics = await topicsOf(client)
     expect(topics.map(({ name }) => name)).toContain('keyed')
@@ -171,12 +171,12 @@ describe('a log directory of a real broker', () => {
       if (log.logStartOffset === 0n) expect(bytes.length, name).toBe(all.length)
     }
     await broker.close()
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
   })
 
   it('works on a read-only file system, and takes no lock', async () => {
     needLinux()
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true })
     writeFileSync(join(dir, '.lock'), '')
     const modes = (mode: number, fileMode: number): void => {
@@ -188,13 +188,13 @@ describe('a log directory of a real broker', () => {
     }
     modes(0o555, 0o444)
     try {
-      const before = folderState(dir)
+      const before = dirState(dir)
       const { broker, client } = await mount(dir)
       const other = await mount(dir)
       expect((await consume(client, 'keyed', 0n)).bytes.length).toBeGreaterThan(1000)
       expect((await consume(other.client, 'keyed', 0n)).bytes.length).toBeGreaterThan(1000)
       await broker.close()
-      expect(folderState(dir)).toEqual(before)
+      expect(dirState(dir)).toEqual(before)
     } finally {
       modes(0o755, 0o644)
     }
@@ -203,7 +203,7 @@ describe('a log directory of a real broker', () => {
 
 describe('a mount', () => {
   it('refuses Produce, and does not serve other writing apis', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0', 'keyed-0'), join(dir, 'keyed-0'), { recursive: true })
     const { client } = await mount(dir)
     const builder = new BatchBuilder()
@@ -277,7 +277,7 @@ describe('a mount', () => {
   })
 
   it('of a directory with one partition and nothing else', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0', 'orders-zstd-0'), join(dir, 'orders-zstd-0'), {
       recursive: true,
     })
@@ -304,7 +304,7 @@ describe('a mount', () => {
   })
 
   it('serves what is whole before the torn end of a crashed directory', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const log = Log.open(join(dir, 'orders-0'))
     for (let i = 0; i < 5; i++) {
       const builder = new BatchBuilder()
@@ -316,13 +316,13 @@ describe('a mount', () => {
     const path = join(dir, 'orders-0', file)
     const whole = readFileSync(path)
     truncateSync(path, whole.length - 100)
-    const before = folderState(dir)
+    const before = dirState(dir)
     const { broker, client } = await mount(dir)
     const { bytes, highWatermark } = await consume(client, 'orders', 0n)
     expect(highWatermark).toBe(4n)
     expect(bytes.equals(whole.subarray(0, (whole.length / 5) * 4))).toBe(true)
     await broker.close()
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
   })
 
   it.each([
@@ -331,7 +331,7 @@ describe('a mount', () => {
     ['ends at the log end if the checkpoint is above', '99', {}, 5n],
     ['ends at the log end on request', '2', { toEnd: true }, 5n],
   ])('%s', async (_, offset, options, highWatermark) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     mkdirSync(dir, { recursive: true })
     const log = Log.open(join(dir, 'orders-0'))
     for (let i = 0; i < 5; i++) {
@@ -398,7 +398,7 @@ describe('a mount', () => {
   })
 
   it('of a missing directory is an error, and creates nothing', async () => {
-    const dir = join(temporaryFolder(), 'none')
+    const dir = join(temporaryDir(), 'none')
     await expect(startBroker({ dir, readOnly: true })).rejects.toThrow('ENOENT')
     await expect(startBroker({ dir: FIXTURES, readOnly: true, topics: { a: {} } })).rejects.toThrow(
       'a read-only broker',
@@ -411,8 +411,8 @@ describe('a log without a snapshot of its producers', () => {
 
   /** Has a transaction open after many batches. */
   function crashed(): string {
-    const root = temporaryFolder()
-    const log = Log.open(join(root, 'orders-0'))
+    const logDir = temporaryDir()
+    const log = Log.open(join(logDir, 'orders-0'))
     const transaction = { producerId: 7n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
     for (let i = 0; i <= OPEN_AT + 1; i++) {
       const builder = new BatchBuilder(i === OPEN_AT ? transaction : {})
@@ -420,7 +420,7 @@ describe('a log without a snapshot of its producers', () => {
       log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
     }
     log.abandon()
-    return root
+    return logDir
   }
 
   it.each([0, 1])(
@@ -447,7 +447,7 @@ describe('a log without a snapshot of its producers', () => {
   })
 
   it('is replayed without sorting its transactions for each of them', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const written = Log.open(dir)
     for (let i = 0; i < 202; i++) {
       const producer = { producerId: BigInt(1 - (i % 2)), producerEpoch: 0 }
@@ -474,7 +474,7 @@ describe('a log without a snapshot of its producers', () => {
 
 describe('a log with a large snapshot of its producers', () => {
   it('counts them as work to do, and loads them in steps', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const written = Log.open(dir)
     for (let producerId = 0n; producerId < 9000n; producerId++) {
       const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
@@ -493,7 +493,7 @@ describe('a log with a large snapshot of its producers', () => {
 describe('a replay of many transactions of one producer', () => {
   it('begins them in steps, and keeps only those that end at the high watermark or above', () => {
     const options = { producerIdExpirationMs: 1n, now: () => 0n }
-    const state = new ProducerState({ ...options, fs: diskFileSystem, dir: temporaryFolder() })
+    const state = new ProducerState({ ...options, fs: diskFileSystem, dir: temporaryDir() })
     const info = state.prepareUpdate(1n, 'replication')
     const all = Array.from({ length: 5000 }, (_, i) => ({
       producerId: 1n,
@@ -510,7 +510,7 @@ describe('a replay of many transactions of one producer', () => {
 
 describe('a log whose largest timestamp comes first', () => {
   it('is read to its end in steps for a search', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const written = Log.open(dir)
     for (let i = 0; i < 5000; i++) {
       const builder = new BatchBuilder()
@@ -528,8 +528,8 @@ describe('a log whose largest timestamp comes first', () => {
 it.each(['no', 'a sparse'])(
   'a segment with %s index is walked in the background, and all its offsets are found',
   async (index) => {
-    const root = temporaryFolder()
-    const dir = join(root, 'orders-0')
+    const logDir = temporaryDir()
+    const dir = join(logDir, 'orders-0')
     const log = Log.open(dir, { config: { 'index.interval.bytes': '300000' } })
     const builder = new BatchBuilder({})
     builder.append(BigInt(Date.now()), { key: null, value: null })
@@ -538,7 +538,7 @@ it.each(['no', 'a sparse'])(
     log.roll()
     log.close()
     if (index === 'no') rmSync(join(dir, '00000000000000000000.index'))
-    const { client } = await mount(root)
+    const { client } = await mount(logDir)
     const firstAt = async (offset: bigint): Promise<bigint | number> => {
       const answer = await fetched(client, 'orders', { offset })
       return answer.errorCode === 0 ? bytesOf(answer).readBigInt64BE() : answer.errorCode
@@ -552,8 +552,8 @@ it.each(['no', 'a sparse'])(
 
 describe('a long segment without an index', () => {
   /** Its last batch is the newest, and begins a transaction. */
-  function write(root: string): string {
-    const dir = join(root, 'orders-0')
+  function write(logDir: string): string {
+    const dir = join(logDir, 'orders-0')
     const log = Log.open(dir)
     const open = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
     for (let i = 0; i < 8000; i++) {
@@ -568,30 +568,30 @@ describe('a long segment without an index', () => {
   }
 
   it('is searched in steps for its largest timestamp', () => {
-    const log = Log.open(write(temporaryFolder()), { readOnly: true })
+    const log = Log.open(write(temporaryDir()), { readOnly: true })
     expect(log.offsetForTimestamp(-3n)?.offset).toBe(7999n)
     expect([...log.offsetForTimestampInSteps(-3n)].length).toBeGreaterThanOrEqual(7)
     log.close()
   })
 
   it('is walked in the background up to the last stable offset', async () => {
-    const root = temporaryFolder()
-    write(root)
-    const { client } = await mount(root)
+    const logDir = temporaryDir()
+    write(logDir)
+    const { client } = await mount(logDir)
     const committed = (): Promise<PartitionData> => fetched(client, 'orders', { isolationLevel: 1 })
     expect((await committed()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
     await expect.poll(committed).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
   })
 
   it('is walked in steps up to the log start, where a replay begins', async () => {
-    const root = temporaryFolder()
-    const dir = write(root)
+    const logDir = temporaryDir()
+    const dir = write(logDir)
     rmSync(join(dir, '00000000000000008000.snapshot'))
     const log = Log.open(dir, { readOnly: true, logStartOffset: 7990n })
     expect([...log.loadProducerState()].length).toBeGreaterThanOrEqual(7)
     log.close()
-    writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\norders 0 7990\n')
-    const { client } = await mount(root)
+    writeFileSync(join(logDir, 'log-start-offset-checkpoint'), '0\n1\norders 0 7990\n')
+    const { client } = await mount(logDir)
     const atEnd = (): Promise<PartitionData> => fetched(client, 'orders', { offset: 8000n })
     expect((await atEnd()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
     await expect.poll(atEnd).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
@@ -599,7 +599,7 @@ describe('a long segment without an index', () => {
 })
 
 it('a read without an index lists only the aborted transactions of its whole batches', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const written = Log.open(dir)
   const producer = { producerId: 1n, producerEpoch: 0 }
   const timestamp = BigInt(Date.now())

@@ -15,7 +15,7 @@ import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
 import { newMember } from '../../src/server/groups/consumer/member.ts'
 import { memberRecord, memberTombstones } from '../../src/server/groups/consumer/records.ts'
-import { GroupMember } from '../../src/server/groups/member.ts'
+import { ClassicGroupMember } from '../../src/server/groups/member.ts'
 import { MetricsEndpoint } from '../../src/server/metrics/endpoint.ts'
 import { Handshakes } from '../../src/server/network/tls/handshakes.ts'
 import { SCHEDULER } from '../../src/base/concurrency/scheduler.ts'
@@ -60,7 +60,12 @@ it('a classic group lets the topics go that it has read, and reads them again', 
   const identity = { memberId: 'a', groupInstanceId: null, clientId: '', clientHost: '' }
   const said = { protocolType: 'consumer', protocols: [{ name: 'range', metadata }] }
   group.add(
-    new GroupMember(identity, { ...said, clock, rebalanceTimeoutMs: 1, sessionTimeoutMs: 1 }),
+    new ClassicGroupMember(identity, {
+      ...said,
+      clock,
+      rebalanceTimeoutMs: 1,
+      sessionTimeoutMs: 1,
+    }),
   )
   group.transitionTo('PreparingRebalance')
   group.beginGeneration()
@@ -116,7 +121,7 @@ it('a classic member of a consumer group keeps nothing of the buffer that its re
 })
 
 it('a waiting fetch keeps nothing that others have added to its session before that ended', async () => {
-  const cache = new FetchSessionCache({ slots: 1, maxPartitions: 1, maxOwnPartitions: 1 })
+  const cache = new FetchSessionCache({ slots: 1, maxPartitions: 1, maxSessionPartitions: 1 })
   const targetOf = (partition: number) => ({
     ...{ topic: 't', topicId: '', partition, fetchOffset: 0n, partitionMaxBytes: 1 },
     ...{ currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1n },

@@ -6,7 +6,7 @@ import { CorruptBatchError } from '../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { type Broker, startBroker } from '../../src/server/index.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { callJson, type JsonObject } from '../support/protocol/json-requests.ts'
 import { connected, served } from '../support/server/served.ts'
 
@@ -14,8 +14,8 @@ const TOPICS = ['bad', 'good']
 const FILES = ['.log', '.index', '.timeindex', '.txnindex', '.snapshot', '-checkpoint', '.metadata']
 
 /** Each topic has an aborted transaction and an open one. */
-async function closedRoot(): Promise<string> {
-  const dir = temporaryFolder()
+async function closedLogDir(): Promise<string> {
+  const dir = temporaryDir()
   const topics = Object.fromEntries(TOPICS.map((name) => [name, { partitions: 1 }]))
   const broker = await startBroker({ dir, port: 0, topics })
   for (const { log } of broker.logs.logs.values()) {
@@ -35,12 +35,12 @@ async function closedRoot(): Promise<string> {
 }
 
 function spoil(dir: string, ending: string): void {
-  const folder = join(dir, 'bad-0')
-  const names = readdirSync(folder).filter((name) => name.endsWith(ending))
+  const directory = join(dir, 'bad-0')
+  const names = readdirSync(directory).filter((name) => name.endsWith(ending))
   expect(names).not.toEqual([])
   for (const name of names) {
-    rmSync(join(folder, name))
-    mkdirSync(join(folder, name))
+    rmSync(join(directory, name))
+    mkdirSync(join(directory, name))
   }
 }
 
@@ -94,13 +94,13 @@ describe.each([true, false])(
   'a file that cannot be read costs no other partition, read-only: %s',
   (readOnly) => {
     it.each(FILES)('%s, before the start', async (ending) => {
-      const dir = await closedRoot()
+      const dir = await closedLogDir()
       spoil(dir, ending)
       await expectAnswers(await served({ dir, readOnly }))
     })
 
     it.each(FILES)('%s, after the start', async (ending) => {
-      const dir = await closedRoot()
+      const dir = await closedLogDir()
       const broker = await served({ dir, readOnly })
       spoil(dir, ending)
       await expectAnswers(broker)
@@ -112,7 +112,7 @@ describe('a mount', () => {
   it.each(['Fetch', 'ListOffsets', 'DescribeProducers'])(
     'answers %s for the others if the replay of a partition fails',
     async (api) => {
-      const dir = await closedRoot()
+      const dir = await closedLogDir()
       const broker = await served({ dir, readOnly: true })
       const [segment] = broker.logs.logs.get('bad-0')?.log.segments ?? []
       spoil(dir, '.snapshot')
@@ -126,7 +126,7 @@ describe('a mount', () => {
   )
 
   it('finds an open transaction in the log if it cannot read the snapshot', async () => {
-    const dir = await closedRoot()
+    const dir = await closedLogDir()
     spoil(dir, '.snapshot')
     const client = await connected(await served({ dir, readOnly: true }))
     const topic = { partitions: [{ errorCode: 0, lastStableOffset: 2, highWatermark: 3 }] }
@@ -135,7 +135,7 @@ describe('a mount', () => {
   })
 
   it('replays a long log in the background if its snapshot is damaged', async () => {
-    const dir = await closedRoot()
+    const dir = await closedLogDir()
     const log = Log.open(join(dir, 'bad-0'))
     const builder = new BatchBuilder()
     builder.append(BigInt(Date.now()), { key: null, value: null })

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { bundledWorker, workerFiles } from '../../src/base/platform/worker-entry.ts'
 
-const folder = process.env['KAFKATS_DEV_BUNDLE']
-if (folder !== undefined)
-  workerFiles.locate = (name) => pathToFileURL(join(folder, 'dist/bundle', bundledWorker(name)))
+const dir = process.env['KAFKATS_DEV_BUNDLE']
+if (dir !== undefined)
+  workerFiles.locate = (name) => pathToFileURL(join(dir, 'dist/bundle', bundledWorker(name)))

@@ -30,21 +30,21 @@ export function lookingLines(dir: string, other: string): readonly (readonly str
 }
 
 /** Command lines over a whole log directory that change nothing. */
-export function lookingRootLines(root: string): readonly (readonly string[])[] {
+export function lookingLogDirLines(logDir: string): readonly (readonly string[])[] {
   return [
-    ['verify', root],
-    ['info', root],
-    ['segments', root],
-    ['stats', root],
-    ['offsets', root],
-    ['epochs', root],
-    ['producers', root],
-    ['transactions', root],
-    ['topics', root],
-    ['groups', root],
-    ['read', root, '--merge', 'time'],
-    ['export', root, '--format', 'csv'],
-    ['recover', root, '--dry-run'],
-    ['reindex', root, '--dry-run'],
+    ['verify', logDir],
+    ['info', logDir],
+    ['segments', logDir],
+    ['stats', logDir],
+    ['offsets', logDir],
+    ['epochs', logDir],
+    ['producers', logDir],
+    ['transactions', logDir],
+    ['topics', logDir],
+    ['groups', logDir],
+    ['read', logDir, '--merge', 'time'],
+    ['export', logDir, '--format', 'csv'],
+    ['recover', logDir, '--dry-run'],
+    ['reindex', logDir, '--dry-run'],
   ]
 }

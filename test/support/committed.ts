@@ -6,8 +6,8 @@ export interface CommittedRecord {
 }
 
 /** What a reader of committed records finds in a partition's directory. */
-export function committedIn(folder: string): CommittedRecord[] {
-  const log = Log.open(folder, { readOnly: true })
+export function committedIn(dir: string): CommittedRecord[] {
+  const log = Log.open(dir, { readOnly: true })
   try {
     const found: CommittedRecord[] = []
     for (const batch of log.batches({ isolation: 'read_committed' })) {

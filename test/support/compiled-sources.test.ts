@@ -2,10 +2,10 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { compileChanges } from './compiled-sources.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 
 test('only a changed source is compiled again, and a removed one leaves no module', async () => {
-  const [src, out] = [temporaryFolder(), temporaryFolder()]
+  const [src, out] = [temporaryDir(), temporaryDir()]
   for (const name of ['changed', 'removed', 'same'])
     writeFileSync(join(src, `${name}.ts`), "export * from './a.ts'")
   await compileChanges(src, out)

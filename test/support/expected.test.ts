@@ -6,10 +6,10 @@ import { copyFixture, DAMAGES, filesOf, FIXTURES, PARTITIONS } from './fixtures.
 
 describe('the list of fixtures', () => {
   it('has every partition directory', () => {
-    const found = ['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy'].flatMap((root) =>
-      readdirSync(join(FIXTURES, root), { withFileTypes: true })
+    const found = ['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy'].flatMap((logDir) =>
+      readdirSync(join(FIXTURES, logDir), { withFileTypes: true })
         .filter((entry) => entry.isDirectory())
-        .map((entry) => `${root}/${entry.name}`),
+        .map((entry) => `${logDir}/${entry.name}`),
     )
     expect(PARTITIONS.map((partition) => partition.path).sort()).toEqual(found.sort())
   })

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseJsonExact } from '../../src/render/json.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 
 /** The directory `fixtures`, absolute; its README describes what is in it. */
 export const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
@@ -101,13 +101,13 @@ export interface DamageFixture {
 export const DAMAGES: readonly DamageFixture[] = readdirSync(join(FIXTURES, 'damaged'))
   .sort()
   .map((name) => {
-    const folder = join(FIXTURES, 'damaged', name)
+    const dir = join(FIXTURES, 'damaged', name)
     return {
       name,
-      before: join(folder, 'before', 'ledger-0'),
-      after: join(folder, 'after', 'ledger-0'),
+      before: join(dir, 'before', 'ledger-0'),
+      after: join(dir, 'after', 'ledger-0'),
       config: LEDGER,
-      recovered: parseJsonExact(readFileSync(join(folder, 'recovered.json'), 'utf8')) as Record<
+      recovered: parseJsonExact(readFileSync(join(dir, 'recovered.json'), 'utf8')) as Record<
         string,
         unknown
       >,
@@ -119,7 +119,7 @@ export const DAMAGES: readonly DamageFixture[] = readdirSync(join(FIXTURES, 'dam
  * partition stays named `topic-partition`. Returns the absolute path of the copy, which is removed after the test file.
  */
 export function copyFixture(path: string): string {
-  const copy = join(temporaryFolder(), basename(path))
+  const copy = join(temporaryDir(), basename(path))
   cpSync(path.startsWith('/') ? path : join(FIXTURES, path), copy, {
     recursive: true,
     preserveTimestamps: true,

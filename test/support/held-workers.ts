@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import type { MessagePort } from 'node:worker_threads'
 import { onTestFinished } from 'vitest'
-import type { Answer } from '../../src/base/platform/work-ahead.ts'
+import type { TaskMessage } from '../../src/base/platform/work-ahead.ts'
 import { replaceProperty } from './run-command.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as object
@@ -10,7 +10,7 @@ const threads = createRequire(import.meta.url)('node:worker_threads') as object
 /** A worker of `WorkAhead` that does nothing by itself. The test sends its answers and emits its exit. */
 export interface HeldWorker extends EventEmitter {
   /** Sends news of a task of the first list. */
-  answer(index: number, news: Answer<unknown>[2]): void
+  answer(index: number, news: TaskMessage<unknown>[2]): void
 }
 
 /** Replaces the workers until the test ends. Each one is added to the list when it is started. */

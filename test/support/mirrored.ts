@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { Account } from '../../src/mirror/account.ts'
-import { originOf } from '../../src/mirror/folder.ts'
+import { MirrorStateFile } from '../../src/mirror/account.ts'
+import { readMirrorOrigin } from '../../src/mirror/folder.ts'
 import { mirror, type MirrorOptions, type MirrorResult } from '../../src/mirror/mirror.ts'
 import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
@@ -35,7 +35,7 @@ export function produce(broker: Broker, topic: string, batches: number, partitio
 }
 
 export async function commit(broker: Broker, group: string, offset: bigint): Promise<void> {
-  for (const step of broker.services.topics.internal('__consumer_offsets')) await step
+  for (const step of broker.services.topics.ensureInternal('__consumer_offsets')) await step
   const client = await connected(broker)
   const messages = { request: OFFSET_COMMIT_REQUEST, response: OFFSET_COMMIT_RESPONSE }
   const { topics } = await client.call(messages, 8, {
@@ -63,8 +63,8 @@ export async function commit(broker: Broker, group: string, offset: bigint): Pro
 }
 
 /** What a group has committed in a directory that may be written to. */
-export function committed(root: string, group: string): bigint | undefined {
-  const log = Log.open(join(root, '__consumer_offsets-0'), { readOnly: true })
+export function committed(logDir: string, group: string): bigint | undefined {
+  const log = Log.open(join(logDir, '__consumer_offsets-0'), { readOnly: true })
   const replay = new GroupReplay()
   for (const batch of log.batches()) replay.add(0, batch)
   log.close()
@@ -80,14 +80,14 @@ export function logsOf(dir: string): Record<string, string> {
 /** One run. The mirror is a replica, unless it has or gets a duration. */
 export async function once(
   broker: Broker,
-  root: string,
+  logDir: string,
   options: MirrorOptions = {},
 ): Promise<MirrorResult & { readonly notes: readonly string[] }> {
   const notes: string[] = []
   const onNote = (text: string): void => void notes.push(text)
-  const result = await mirror({ bootstrap: addressOf(broker) }, root, {
+  const result = await mirror({ bootstrap: addressOf(broker) }, logDir, {
     once: true,
-    keepMs: (originOf(root)?.keepMs ?? 0) > 0 ? undefined : 0,
+    keepMs: (readMirrorOrigin(logDir)?.keepMs ?? 0) > 0 ? undefined : 0,
     onNote,
     ...options,
   })
@@ -95,8 +95,8 @@ export async function once(
 }
 
 /** Changes what a closed mirror has recorded of a topic. */
-export function changeStored(root: string, topic: string, change: object): void {
-  const account = new Account(root, { once: true, onNote: () => undefined })
+export function changeStored(logDir: string, topic: string, change: object): void {
+  const account = new MirrorStateFile(logDir, { once: true, onNote: () => undefined })
   account.change(topic, change)
   account.save({ isComplete: false })
 }

@@ -34,13 +34,13 @@ export function readMetadataRecord(value: Buffer) {
 
 /** The bytes of the snapshot file that has these encoded entries. */
 export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
-  const folder = mkdtempDisposableSync(join(tmpdir(), 'kafkats-snapshot-'))
+  const dir = mkdtempDisposableSync(join(tmpdir(), 'kafkats-snapshot-'))
   try {
-    const path = join(folder.path, 'snapshot')
+    const path = join(dir.path, 'snapshot')
     writeSnapshotFile(diskFileSystem, path, pieces, { sync: false })
     return readFileSync(path)
   } finally {
-    folder.remove()
+    dir.remove()
   }
 }
 

@@ -4,7 +4,7 @@ import { PIECE_MAKERS } from '../../src/render/printed-pieces.ts'
 import { pieceSize } from '../../src/sources/read/pieces/cut.ts'
 import type { PieceResult } from '../../src/sources/read/pieces/job.ts'
 import { PieceMaker } from '../../src/sources/read/pieces/maker.ts'
-import { type Order, PiecePool } from '../../src/sources/read/pieces/pool.ts'
+import { type PieceOrder, PiecePool } from '../../src/sources/read/pieces/pool.ts'
 import { PartitionWalk } from '../../src/sources/scan/partition-walk.ts'
 
 /**
@@ -15,7 +15,7 @@ export type PieceMode = 'workers' | 'ahead' | 'command'
 
 /** Does an order in this thread as a worker does, unless it is claimed already. The claim is made at once. */
 export function asWorker(
-  { task }: Order,
+  { task }: PieceOrder,
   make: () => Promise<PieceResult | undefined>,
 ): Promise<void> {
   return runTasks(task.order, async () => ({ result: await make(), bytes: 0 }), {
@@ -33,7 +33,7 @@ export async function withPieces<T>(
   const skip = vi.spyOn(PartitionWalk.prototype, 'skip')
   const maker = new PieceMaker(PIECE_MAKERS)
   let made = Promise.resolve()
-  const make = (order: Order): void => {
+  const make = (order: PieceOrder): void => {
     made = made.then(() => asWorker(order, () => maker.make(order.message)))
   }
   const spies = [

@@ -26,7 +26,7 @@ import Topics from '../../src/commands/topics.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import Verify from '../../src/commands/verify.ts'
 import { KafkatsError } from '../../src/base/errors.ts'
-import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
 import {
   exportRecords,
   groups,
@@ -39,10 +39,10 @@ import {
   verify,
 } from '../../src/operations/index.ts'
 import type { RecordJson } from '../../src/operations/library/read-records.ts'
-import { takesRecords } from '../../src/operations/repair/result.ts'
+import { removesRecords } from '../../src/operations/repair/result.ts'
 import { stringify } from '../../src/render/json.ts'
 import { FIXTURES } from './fixtures.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 import { type CommandRun, runCommand, shellWords } from './run-command.ts'
 import { adopt } from './whole-steps.ts'
 
@@ -101,7 +101,7 @@ function total(text: string, field: string): number {
 }
 
 export const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
-const newPath = (name: string): string => join(temporaryFolder(), name)
+const newPath = (name: string): string => join(temporaryDir(), name)
 const digestOf = ({ offset, value }: Pick<RecordJson, 'offset' | 'value'>): number =>
   crc32(Buffer.from(`${offset} ${JSON.stringify(value)}`))
 const digestOfLines = (text: string): number =>
@@ -121,15 +121,15 @@ async function read(named: Named, ...flags: string[]): Promise<number> {
 const ofTopics =
   (share: (named: Named) => Promise<number>) =>
   (dir: string): Promise<number> =>
-    basename(dir) === METADATA_FOLDER ? Promise.resolve(0) : share({ paths: [dir] })
+    basename(dir) === METADATA_DIR_NAME ? Promise.resolve(0) : share({ paths: [dir] })
 const count = async (named: Named, ...flags: string[]): Promise<number> =>
   Number((await run(Read, named, '--count', '--isolation=read_uncommitted', ...flags)).stdout)
 /** The records of all partitions in a directory, also those of the internal topics. */
-async function countAll(root: string, except?: RegExp): Promise<number> {
+async function countAll(logDir: string, except?: RegExp): Promise<number> {
   let records = 0
-  for (const name of readdirSync(root))
+  for (const name of readdirSync(logDir))
     if (/-\d+$/.test(name) && except?.test(name) !== true)
-      records += await count({ paths: [join(root, name)] })
+      records += await count({ paths: [join(logDir, name)] })
   return records
 }
 /** A log directory stands for the topics of its users. */
@@ -182,14 +182,14 @@ async function served(named: Named): Promise<number> {
 export const READERS: Readonly<Record<string, Reader>> = {
   adopt: {
     answer: async (named) => {
-      const root = newPath('root')
+      const logDir = newPath('root')
       const before = `--until-timestamp=${Date.now()}`
-      const { stdout } = await run(Adopt, named, '--into', root)
+      const { stdout } = await run(Adopt, named, '--into', logDir)
       if (stdout.includes('Recovery truncated')) throw new Refusal(3, stdout)
-      let records = await countAll(root, /^__(cluster_metadata|consumer_offsets)-/)
+      let records = await countAll(logDir, /^__(cluster_metadata|consumer_offsets)-/)
       // The offsets of groups are committed again, and those records are not the source's.
-      for (const name of readdirSync(root).filter((it) => it.startsWith('__consumer_offsets-')))
-        records += await count({ paths: [join(root, name)] }, before)
+      for (const name of readdirSync(logDir).filter((it) => it.startsWith('__consumer_offsets-')))
+        records += await count({ paths: [join(logDir, name)] }, before)
       return records
     },
     shareOf: ofTopics(count),
@@ -309,7 +309,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       ].flat()
       return sum(
         results.map((each) => {
-          if ('error' in each || (each.recordsRemoved ?? 0) > 0 || takesRecords(each))
+          if ('error' in each || (each.recordsRemoved ?? 0) > 0 || removesRecords(each))
             throw new Refusal(3, stringify(each))
           return Number(each.logEndOffset)
         }),
@@ -354,10 +354,10 @@ export async function commandNamed(
 }
 
 /** Makes a log directory of some partitions of a real broker. */
-export function rootWith(root: string, names: readonly string[]): string {
+export function logDirWith(logDir: string, names: readonly string[]): string {
   adopt(
     names.map((name) => join(FIXTURES, 'broker-4.1.0', name)),
-    root,
+    logDir,
   )
-  return root
+  return logDir
 }

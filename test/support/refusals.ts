@@ -8,7 +8,7 @@ import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { messageOf } from '../../src/base/platform/system-errors.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { folderState } from './folders/state.ts'
+import { dirState } from './folders/state.ts'
 import { runCommand, type CommandRun } from './run-command.ts'
 import { HARMS, partitionsIn, type Harm } from './folders/unservable.ts'
 
@@ -21,7 +21,7 @@ const CONSENT = '--accept-loss'
 
 /** Each writes to a log directory or one of its partitions. @returns why it refused; undefined if it did its work */
 const WRITERS: Readonly<
-  Record<string, (root: string, partition: string) => Promise<string | undefined>>
+  Record<string, (logDir: string, partition: string) => Promise<string | undefined>>
 > = {
   append: async (_, partition) =>
     refusal(await runCommand(Append, [partition, CONSENT], { stdin: 'a\n' })),
@@ -56,21 +56,21 @@ export interface RefusalReport {
  * @param copy where the copies are made
  */
 export async function refusalsOf(
-  root: string,
+  logDir: string,
   copy: string,
   harms: readonly Harm[] = HARMS,
 ): Promise<RefusalReport> {
   const touched: Touched[] = []
   let refused = 0
   let worked = 0
-  const [first] = partitionsIn(root)
-  if (first === undefined) throw new Error(`${root} has no partition`)
+  const [first] = partitionsIn(logDir)
+  if (first === undefined) throw new Error(`${logDir} has no partition`)
   const partition = join(copy, first)
   const prepare = (harm: Harm): ReadonlyMap<string, string> => {
     rmSync(copy, { recursive: true, force: true })
-    cpSync(root, copy, { recursive: true })
+    cpSync(logDir, copy, { recursive: true })
     harm.apply(copy, partition)
-    return folderState(copy)
+    return dirState(copy)
   }
   const compare = (
     harm: Harm,
@@ -80,7 +80,7 @@ export async function refusalsOf(
     concerns: (name: string) => boolean = () => true,
   ): void => {
     refused++
-    const after = folderState(copy)
+    const after = dirState(copy)
     const names = new Set([...before.keys(), ...after.keys()])
     const changed = [...names].filter(
       (name) => concerns(name) && before.get(name) !== after.get(name),

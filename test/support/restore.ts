@@ -15,7 +15,7 @@ import {
 } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { BrokerOptions } from '../../src/server/index.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 import { adminOf } from './follower.ts'
 import { runCommand } from './run-command.ts'
 import { served } from './server/served.ts'
@@ -98,7 +98,7 @@ export async function newTarget(options: Partial<BrokerOptions> = {}) {
 }
 
 /** From now on restores run as on another machine, without the journals of earlier ones. */
-export function newStateDirectory(dir = temporaryFolder()) {
+export function newStateDirectory(dir = temporaryDir()) {
   vi.stubEnv('XDG_STATE_HOME', dir)
   onTestFinished(() => void vi.unstubAllEnvs())
   return dir
@@ -106,7 +106,7 @@ export function newStateDirectory(dir = temporaryFolder()) {
 
 /** A log directory with three recent records in the topic `t`. The group `g` has read the first. */
 export async function smallBackup(config: Record<string, string> = {}, partitions = 1) {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const source = await newTarget({ dir, topics: { t: { config, partitions } } })
   await source.broker.seed(
     't',
@@ -119,7 +119,7 @@ export async function smallBackup(config: Record<string, string> = {}, partition
 
 /** Writes the batches of a partition directory `t-0` one by one. */
 export function writtenLog() {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   mkdirSync(dir)
   const file = join(dir, '00000000000000000000.log')
   let baseOffset = 0n

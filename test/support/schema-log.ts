@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 import { type CommandRun, runCommand } from './run-command.ts'
 
 const EXTENSIONS = { avro: 'avsc', protobuf: 'proto', 'json-schema': 'json' }
@@ -30,7 +30,7 @@ export async function appendHex(dir: string, ...records: string[]): Promise<void
 
 /** A new partition whose values have one schema, with the id 7. */
 export class SchemaLog {
-  readonly root = temporaryFolder()
+  readonly root = temporaryDir()
   readonly dir = join(this.root, 'orders-0')
   readonly schema: string
   /** The flags with which `read` and `export` decode its values. */

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, afterEach } from 'vitest'
 import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 import { EXHAUSTIVE } from './part.ts'
 import './released-frames.ts'
 
@@ -27,7 +27,7 @@ for (const name of TERMINAL_VARIABLES) Reflect.deleteProperty(process.env, name)
 process.env['SHELL'] = '/bin/bash'
 
 // A restore keeps its journal there.
-process.env['XDG_STATE_HOME'] = temporaryFolder()
+process.env['XDG_STATE_HOME'] = temporaryDir()
 
 /** One seed for everything that is drawn: test/support/before-all.ts. */
 const seed = process.env['SEED']

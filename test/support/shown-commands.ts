@@ -13,7 +13,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { BIN } from './run-bin.ts'
 import { runCommand, shellWords } from './run-command.ts'
 import { EXAMPLE_DIRECTORIES, writeExampleDirectory } from './folders/example-data.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SHELL_CHARACTERS = /["'\\|<>;&$*?`(){}]/
@@ -63,8 +63,8 @@ export function shownCommands(page: string): ShownCommand[] {
  * Runs the commands of a page one after the other in one new directory, in which `fixtures` is the project's. Commands of
  * kafkats run in this process if no shell is needed.
  */
-export class PageFolder {
-  readonly folder = temporaryFolder()
+export class PageDir {
+  readonly folder = temporaryDir()
   #exitStatus = 0
 
   constructor() {
@@ -161,8 +161,8 @@ export function difference(shown: string, printed: string): string | undefined {
  *
  * @param command if it is to run only this one, what it does not name is left out
  */
-export function exampleFolder(command?: string): PageFolder {
-  const page = new PageFolder()
+export function exampleDir(command?: string): PageDir {
+  const page = new PageDir()
   for (const name of EXAMPLE_DIRECTORIES) {
     if (command?.includes(name) !== false) writeExampleDirectory(page.folder, name)
   }

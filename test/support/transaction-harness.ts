@@ -8,7 +8,7 @@ import { emptyImage } from '../../src/server/metadata/apply-change.ts'
 import type { MetadataImage, MetadataStore } from '../../src/internal-topics/metadata/image.ts'
 import { MemoryMetadataStore } from '../../src/server/metadata/memory-metadata-store.ts'
 import { ReplicaManager } from '../../src/server/replicas/replica-manager.ts'
-import type { AppendResult } from '../../src/server/replicas/replica-appender.ts'
+import type { PartitionAppendResult } from '../../src/server/replicas/replica-appender.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
 import { ProducerIdManager } from '../../src/server/replicas/producer-id-manager.ts'
 import { TopicManager } from '../../src/server/topics/topic-manager.ts'
@@ -23,7 +23,7 @@ import {
 import { LogManager, type ConfigProperties } from '../../src/storage/index.ts'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { ManualClock } from './manual-clock.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 
 /** Appends that stop after so many, as those of a process that was killed. */
 export class MortalReplicas extends ReplicaManager {
@@ -32,17 +32,17 @@ export class MortalReplicas extends ReplicaManager {
   /** Every append so far. */
   count = 0
 
-  override append(...append: Parameters<ReplicaManager['append']>): AppendResult {
+  override append(...append: Parameters<ReplicaManager['append']>): PartitionAppendResult {
     return this.#refusal() ?? super.append(...append)
   }
 
   override appendAndFlush(
     ...append: Parameters<ReplicaManager['appendAndFlush']>
-  ): AppendResult | Promise<AppendResult> {
+  ): PartitionAppendResult | Promise<PartitionAppendResult> {
     return this.#refusal() ?? super.appendAndFlush(...append)
   }
 
-  #refusal(): AppendResult | undefined {
+  #refusal(): PartitionAppendResult | undefined {
     if (this.left <= 0) {
       const errorCode = ERROR_CODES.KAFKA_STORAGE_ERROR
       return { errorCode, baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
@@ -55,7 +55,7 @@ export class MortalReplicas extends ReplicaManager {
 
 /** A transaction coordinator over its own log directory, with a clock and a death that the test controls. */
 export class TransactionHarness {
-  readonly dir = temporaryFolder()
+  readonly dir = temporaryDir()
   readonly clock = new ManualClock()
   readonly failures: unknown[] = []
   readonly replicas: MortalReplicas
@@ -96,8 +96,8 @@ export class TransactionHarness {
       replicas: this.replicas,
       config: this.config,
     })
-    runToCompletion(this.topics.internal(OFFSETS_TOPIC))
-    runToCompletion(this.topics.internal(TRANSACTIONS_TOPIC))
+    runToCompletion(this.topics.ensureInternal(OFFSETS_TOPIC))
+    runToCompletion(this.topics.ensureInternal(TRANSACTIONS_TOPIC))
     for (const [name, partitions] of Object.entries(options.topics ?? {})) {
       this.topics.create(name, partitions, new Map())
     }

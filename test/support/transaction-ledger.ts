@@ -4,8 +4,8 @@ import { Kafka, logLevel, Partitioners, type Producer, type Transaction } from '
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { seededRandom } from './fault-file-system.ts'
 import { appendCopies } from './folders/metadata-topic.ts'
-import { temporaryFolder } from './folders/temporary.ts'
-import { ServedFolder } from './server/served-folder.ts'
+import { temporaryDir } from './folders/temporary.ts'
+import { ServedDir } from './server/served-folder.ts'
 
 export const TOPIC = 'payments'
 export const PARTITIONS = [0, 1, 2, 3]
@@ -41,8 +41,8 @@ export function producerAt(bootstrap: string, transactionalId?: string): Produce
 
 /** Writes plain records and interleaved transactions, and kills the broker while each producer has one open. */
 export async function writeLedger(seed: number): Promise<Ledger> {
-  const root = join(temporaryFolder(), 'disk-0')
-  const broker = await ServedFolder.start(root, '4.1', {
+  const logDir = join(temporaryDir(), 'disk-0')
+  const broker = await ServedDir.start(logDir, '4.1', {
     'replica.high.watermark.checkpoint.interval.ms': '600000',
     'transaction.state.log.num.partitions': '1',
   })
@@ -102,22 +102,22 @@ export async function writeLedger(seed: number): Promise<Ledger> {
     for (const producer of [plain, ...payers]) await producer.disconnect()
   }
   entries.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
-  return { disks: [root, spread(root)], entries }
+  return { disks: [logDir, spread(logDir)], entries }
 }
 
 /** Moves the odd partitions to a second log directory of the same node. */
-function spread(root: string): string {
-  const second = join(root, '..', 'disk-1')
+function spread(logDir: string): string {
+  const second = join(logDir, '..', 'disk-1')
   mkdirSync(second)
-  const meta = readFileSync(join(root, 'meta.properties'), 'utf8')
+  const meta = readFileSync(join(logDir, 'meta.properties'), 'utf8')
   const id = randomUuid()
   const own = meta.replace(/^directory\.id=.*$/m, `directory.id=${id}`)
   writeFileSync(join(second, 'meta.properties'), own)
   const moved = PARTITIONS.filter((partition) => partition % 2 === 1)
   for (const partition of moved)
-    renameSync(join(root, `${TOPIC}-${partition}`), join(second, `${TOPIC}-${partition}`))
+    renameSync(join(logDir, `${TOPIC}-${partition}`), join(second, `${TOPIC}-${partition}`))
   let topicId: string | undefined
-  appendCopies(root, ({ type, value }) => {
+  appendCopies(logDir, ({ type, value }) => {
     if (type === 'TopicRecord' && value.name === TOPIC) topicId = value.topicId
     if (type === 'RegisterBrokerRecord')
       return { type, value: { ...value, logDirs: [...value.logDirs, id] } }
@@ -130,9 +130,9 @@ function spread(root: string): string {
   const isMoved = (line: string) => moved.some((it) => line.startsWith(`${TOPIC} ${it} `))
   for (const kind of ['recovery-point', 'replication', 'log-start']) {
     const name = `${kind}-offset-checkpoint`
-    if (!existsSync(join(root, name))) continue
-    const lines = readFileSync(join(root, name), 'utf8').trimEnd().split('\n').slice(2)
-    for (const dir of [root, second]) {
+    if (!existsSync(join(logDir, name))) continue
+    const lines = readFileSync(join(logDir, name), 'utf8').trimEnd().split('\n').slice(2)
+    for (const dir of [logDir, second]) {
       const kept = lines.filter((line) => isMoved(line) === (dir === second))
       writeFileSync(join(dir, name), ['0', kept.length, ...kept, ''].join('\n'))
     }

@@ -1,5 +1,5 @@
 import type { Finding } from '../../src/sources/finding.ts'
-import { verify, type VerifyTotals } from '../../src/operations/verify/run.ts'
+import { verifyPaths, type VerifyTotals } from '../../src/operations/verify/run.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../src/storage/files/file-system.ts'
 
@@ -13,7 +13,7 @@ export function verified(
   } = {},
 ): { readonly findings: readonly Finding[]; readonly totals: VerifyTotals } {
   const findings: Finding[] = []
-  const walk = verify(paths, {
+  const walk = verifyPaths(paths, {
     fileSystem: options.fileSystem ?? diskFileSystem,
     deep: options.deep ?? false,
     load: options.load,

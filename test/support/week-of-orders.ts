@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { temporaryFolder } from './folders/temporary.ts'
+import { temporaryDir } from './folders/temporary.ts'
 import { runCommand } from './run-command.ts'
 import { avroRecord, type SchemaFormat } from './schema-log.ts'
 import { servedRegistry } from './server/registry.ts'
@@ -62,7 +62,7 @@ export async function weekOfOrders(
   format: SchemaFormat,
   place: Place,
 ): Promise<{ readonly root: string; readonly decoding: readonly string[] }> {
-  const [root, schemas] = [temporaryFolder(), join(temporaryFolder(), 'schemas')]
+  const [logDir, schemas] = [temporaryDir(), join(temporaryDir(), 'schemas')]
   const fileOf = (id: number): string => join(schemas, `${id}.${EXTENSIONS[format]}`)
   mkdirSync(schemas)
   VERSIONS[format].forEach((text, index) => writeFileSync(fileOf(index + 1), text))
@@ -70,7 +70,7 @@ export async function weekOfOrders(
     for (const value of values) {
       const encoding = ['--value-schema', fileOf(place === 'file' ? 2 : version)]
       const stdin = JSON.stringify({ key: 'k', value, timestamp: START_MS + day * DAY_MS })
-      const words = [join(root, 'orders-0'), '--input=ndjson', ...(value === 'x' ? [] : encoding)]
+      const words = [join(logDir, 'orders-0'), '--input=ndjson', ...(value === 'x' ? [] : encoding)]
       expect(await runCommand(Append, words, { stdin })).toMatchObject({ exitStatus: 0 })
     }
   }
@@ -83,31 +83,39 @@ export async function weekOfOrders(
     await ask('PUT /config', { compatibility: 'NONE' })
     for (const version of versions) await ask('POST /subjects/orders-value/versions', version)
     decoding.push('--schema-registry', String(broker.schemaRegistryUrl))
-  } else await writeSubject(root, versions)
-  return { root, decoding }
+  } else await writeSubject(logDir, versions)
+  return { root: logDir, decoding }
 }
 
 /** Writes `_schemas-0` with the subject `orders-value`, whose versions have their numbers as ids. */
-export async function writeSubject(root: string, versions: readonly object[]): Promise<void> {
+export async function writeSubject(logDir: string, versions: readonly object[]): Promise<void> {
   const stdin = versions
     .map((each, i) =>
       JSON.stringify({ subject: 'orders-value', version: i + 1, id: i + 1, ...each }),
     )
     .join('\n')
-  await runCommand(Append, [join(root, '_schemas-0')], { stdin })
+  await runCommand(Append, [join(logDir, '_schemas-0')], { stdin })
 }
 
 /** Exports each day to `day-N` in a new folder, and returns the files. */
 export async function exportDays(
-  { root, decoding }: Awaited<ReturnType<typeof weekOfOrders>>,
+  { root: logDir, decoding }: Awaited<ReturnType<typeof weekOfOrders>>,
   extension: 'parquet' | 'csv',
 ): Promise<string[]> {
-  const folder = temporaryFolder()
-  const files = DAYS.map((_, day) => join(folder, `day-${day}.${extension}`))
+  const dir = temporaryDir()
+  const files = DAYS.map((_, day) => join(dir, `day-${day}.${extension}`))
   for (const [day, file] of files.entries()) {
     const start = START_MS + day * DAY_MS
     const range = [`--timestamp=${start}`, `--until-timestamp=${start + DAY_MS}`]
-    const words = [root, '--topic=orders', ...decoding, '--value-as=decoded', ...range, '-o', file]
+    const words = [
+      logDir,
+      '--topic=orders',
+      ...decoding,
+      '--value-as=decoded',
+      ...range,
+      '-o',
+      file,
+    ]
     const run = await runCommand(Export, words)
     expect(run.exitStatus, run.output).toBe(0)
   }

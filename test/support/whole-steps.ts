@@ -6,8 +6,12 @@ import type { GroupCoordinator } from '../../src/server/groups/coordinator.ts'
 import type { TopicManager } from '../../src/server/topics/topic-manager.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 
-export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
-  return runToCompletion(adoptInSteps(diskFileSystem, dirs, root, options))
+export function adopt(
+  dirs: readonly string[],
+  logDir: string,
+  options: AdoptOptions = {},
+): Adoption {
+  return runToCompletion(adoptInSteps(diskFileSystem, dirs, logDir, options))
 }
 
 export function deleteTopic(topics: TopicManager, topic: TopicImage): void {

@@ -42,14 +42,14 @@ const MAX_OUTPUT_BYTES = 256 * 1024 * 1024
 export const isOfZooKeeper = (release: string): boolean => /^[012]\./.test(release)
 
 /** The programs of test/versions/broker, compiled against a release; its class path. */
-function compiled(folder: string, release: string): Promise<string> {
+function compiled(dir: string, release: string): Promise<string> {
   const hasProgram = (name: string): boolean =>
     name === 'ZooKeeperTopics.java'
       ? release.startsWith('0.10.')
       : name !== 'ClusterSettings.java' || !isOfZooKeeper(release)
   const names = readdirSync(PROGRAMS).filter(hasProgram)
   const programs = names.map((name) => join(PROGRAMS, name))
-  return compiledFor(release, programs, join(folder, `classes-${release}`))
+  return compiledFor(release, programs, join(dir, `classes-${release}`))
 }
 
 /** A broker of any release from 0.10.2 on, and the workload that its own clients run against it. */
@@ -63,35 +63,35 @@ export class Release {
 
   private constructor(
     name: string,
-    folder: string,
+    dir: string,
     broker: KafkaBroker,
     classPath: string,
     zookeeper: { readonly address: string; readonly process: ChildProcess } | undefined,
   ) {
     this.name = name
     this.broker = broker
-    this.truth = join(folder, 'truth')
+    this.truth = join(dir, 'truth')
     this.#classPath = classPath
     this.#zookeeper = zookeeper
   }
 
   /** A new log directory below `folder`, with its broker not started yet. */
-  static async prepare(folder: string, release: string): Promise<Release> {
-    const classPath = await compiled(folder, release)
+  static async prepare(dir: string, release: string): Promise<Release> {
+    const classPath = await compiled(dir, release)
     const options = { release, settings: SETTINGS }
     if (!isOfZooKeeper(release)) {
       const settings = [...SETTINGS, ...KRAFT_SETTINGS]
-      const broker = await KafkaBroker.format(folder, { release, settings })
-      return new Release(release, folder, broker, classPath, undefined)
+      const broker = await KafkaBroker.format(dir, { release, settings })
+      return new Release(release, dir, broker, classPath, undefined)
     }
-    const zookeeper = await startZooKeeper(folder, classPath)
-    const help = join(folder, `classes-${release}`)
-    const broker = await KafkaBroker.withZooKeeper(folder, {
+    const zookeeper = await startZooKeeper(dir, classPath)
+    const help = join(dir, `classes-${release}`)
+    const broker = await KafkaBroker.withZooKeeper(dir, {
       ...options,
       zookeeper: zookeeper.address,
       help,
     })
-    return new Release(release, folder, broker, classPath, zookeeper)
+    return new Release(release, dir, broker, classPath, zookeeper)
   }
 
   /** The workload and the files of {@link truth}. */
@@ -165,19 +165,19 @@ export async function runClients(
   command: 'read' | 'append',
   options: { readonly folder: string; readonly bootstrap: string; readonly truth: string },
 ): Promise<void> {
-  const { folder, bootstrap, truth } = options
-  const program = ['-cp', await compiled(folder, release), 'Workload']
+  const { folder: dir, bootstrap, truth } = options
+  const program = ['-cp', await compiled(dir, release), 'Workload']
   const args = [...javaOptions(release), ...program, bootstrap, release, command, truth]
   await promisify(execFile)('java', args, { maxBuffer: MAX_OUTPUT_BYTES })
 }
 
 async function startZooKeeper(
-  folder: string,
+  dir: string,
   classPath: string,
 ): Promise<{ readonly address: string; readonly process: ChildProcess }> {
   const port = await freePort()
-  const config = join(folder, 'zookeeper.properties')
-  const lines = [`dataDir=${join(folder, 'zookeeper')}`, `clientPort=${port}`]
+  const config = join(dir, 'zookeeper.properties')
+  const lines = [`dataDir=${join(dir, 'zookeeper')}`, `clientPort=${port}`]
   writeFileSync(config, [...lines, 'clientPortAddress=127.0.0.1', 'maxClientCnxns=0'].join('\n'))
   const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
   const options = [

@@ -16,13 +16,13 @@ export interface Truth {
 }
 
 /** All files of a directory `truth`, by name. */
-export function truthsOf(folder: string): Truth[] {
-  return readdirSync(folder)
+export function truthsOf(dir: string): Truth[] {
+  return readdirSync(dir)
     .filter((name) => /\.read_(un)?committed$/.test(name))
     .sort()
     .map((name) => {
       const at = name.lastIndexOf('.')
-      const [head = '', ...records] = readFileSync(join(folder, name), 'utf8').trimEnd().split('\n')
+      const [head = '', ...records] = readFileSync(join(dir, name), 'utf8').trimEnd().split('\n')
       const [, begin = '', end = ''] = head.split(' ')
       return {
         partition: name.slice(0, at),
@@ -46,9 +46,15 @@ interface ReadRecord {
 const text = (bytes: string | null): string => bytes ?? '~'
 
 /** The same lines by `kafkats read`. */
-export async function readLines(root: string, { partition, isolation }: Truth): Promise<string[]> {
+export async function readLines(
+  logDir: string,
+  { partition, isolation }: Truth,
+): Promise<string[]> {
   const options = ['--format', 'ndjson', '--encoding', 'base64', '--isolation', isolation]
-  const { stdout, stderr, exitStatus } = await runCommand(Read, [join(root, partition), ...options])
+  const { stdout, stderr, exitStatus } = await runCommand(Read, [
+    join(logDir, partition),
+    ...options,
+  ])
   if (exitStatus !== 0) throw new Error(`read ended with ${exitStatus}: ${stderr}`)
   const lines = stdout === '' ? [] : stdout.trimEnd().split('\n')
   return lines.map((line) => {

@@ -10,8 +10,8 @@ import { Broker } from '../../src/server/index.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { batchesOf } from '../support/folders/log-difference.ts'
 import { runCommand } from '../support/run-command.ts'
-import { ServedFolder } from '../support/server/served-folder.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { ServedDir } from '../support/server/served-folder.ts'
+import { temporaryDir } from '../support/folders/temporary.ts'
 import { isOfZooKeeper, Release, runClients } from './release.ts'
 import { readLines, truthsOf } from './truth.ts'
 
@@ -37,9 +37,9 @@ function stateOf(dir: string): string[] {
     .sort()
 }
 
-function copyOf(root: string): string {
-  const copy = join(temporaryFolder(), 'data')
-  cpSync(root, copy, { recursive: true, preserveTimestamps: true })
+function copyOf(logDir: string): string {
+  const copy = join(temporaryDir(), 'data')
+  cpSync(logDir, copy, { recursive: true, preserveTimestamps: true })
   return copy
 }
 
@@ -52,20 +52,20 @@ function differences(a: string, b: string): string[] {
 }
 
 describe.each(RELEASES)('Kafka %s', (name) => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const hasKraft = !isOfZooKeeper(name)
   let release: Release
-  let root: string
+  let logDir: string
   let settings: readonly string[] = []
 
   beforeAll(async () => {
-    release = await Release.prepare(folder, name)
-    root = release.broker.root
+    release = await Release.prepare(dir, name)
+    logDir = release.broker.root
     await release.broker.start()
     await release.write()
     if (hasKraft) settings = await release.settings()
     await release.broker.stop()
-    expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
+    expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(true)
   }, 600_000)
 
   afterAll(async () => {
@@ -74,7 +74,7 @@ describe.each(RELEASES)('Kafka %s', (name) => {
 
   it('verify finds nothing above information', async () => {
     const { exitStatus, stdout } = await runCommand(Verify, [
-      root,
+      logDir,
       '--deep',
       '--fail-on',
       'warning',
@@ -84,7 +84,7 @@ describe.each(RELEASES)('Kafka %s', (name) => {
 
   it('read prints the records that its consumer read', async () => {
     for (const truth of truthsOf(release.truth)) {
-      expect(await readLines(root, truth), truth.partition).toEqual(truth.records)
+      expect(await readLines(logDir, truth), truth.partition).toEqual(truth.records)
     }
   })
 
@@ -92,9 +92,9 @@ describe.each(RELEASES)('Kafka %s', (name) => {
     'dump --format kafka prints what its kafka-dump-log.sh prints',
     async () => {
       const files = ['t-txn-0', 't-none-0', 't-zstd-0', 't-compact-0'].flatMap((partition) =>
-        readdirSync(join(root, partition))
+        readdirSync(join(logDir, partition))
           .filter((file) => /\.(log|txnindex|snapshot)$/.test(file))
-          .map((file) => join(root, partition, file)),
+          .map((file) => join(logDir, partition, file)),
       )
       const options = ['--format', 'kafka', '--print-data-log', '--kafka-version', name]
       const { stdout } = await runCommand(Dump, [...files, ...options])
@@ -104,32 +104,32 @@ describe.each(RELEASES)('Kafka %s', (name) => {
   )
 
   it('serve --read-only gives every record and group offset, and changes no byte', async () => {
-    const before = stateOf(root)
-    const broker = await Broker.start({ dir: root, port: 0, readOnly: true })
-    const served = join(folder, 'served')
+    const before = stateOf(logDir)
+    const broker = await Broker.start({ dir: logDir, port: 0, readOnly: true })
+    const served = join(dir, 'served')
     try {
       const bootstrap = `127.0.0.1:${broker.address.port}`
-      await runClients(CLIENTS, 'read', { folder, bootstrap, truth: served })
+      await runClients(CLIENTS, 'read', { folder: dir, bootstrap, truth: served })
     } finally {
       await broker.close()
     }
     expect(differences(release.truth, served)).toEqual([])
-    expect(stateOf(root)).toEqual(before)
+    expect(stateOf(logDir)).toEqual(before)
   }, 300_000)
 
   it.runIf(!hasKraft)(
     'adopt makes a root of it that Kafka opens, with its groups',
     async () => {
-      const adopted = join(folder, 'adopted')
-      const before = stateOf(root)
-      const { exitStatus, output } = await runCommand(Adopt, [root, '--into', adopted, ...TODAY])
+      const adopted = join(dir, 'adopted')
+      const before = stateOf(logDir)
+      const { exitStatus, output } = await runCommand(Adopt, [logDir, '--into', adopted, ...TODAY])
       expect(exitStatus, output).toBe(0)
-      expect(stateOf(root)).toEqual(before)
-      const kafka = await KafkaBroker.over(join(folder, 'kafka'), adopted, CLIENTS)
+      expect(stateOf(logDir)).toEqual(before)
+      const kafka = await KafkaBroker.over(join(dir, 'kafka'), adopted, CLIENTS)
       onTestFinished(() => kafka.kill())
       await kafka.start()
-      const again = join(folder, 'again')
-      await runClients(CLIENTS, 'read', { folder, bootstrap: kafka.bootstrap, truth: again })
+      const again = join(dir, 'again')
+      await runClients(CLIENTS, 'read', { folder: dir, bootstrap: kafka.bootstrap, truth: again })
       await kafka.stop()
       expect(differences(release.truth, again)).toEqual([])
       expect(readdirSync(adopted).filter((entry) => entry.endsWith('-stray'))).toEqual([])
@@ -140,12 +140,12 @@ describe.each(RELEASES)('Kafka %s', (name) => {
   it.runIf(hasKraft)(
     'serve takes the root over, and the broker takes it back',
     async () => {
-      const written = join(folder, 'written')
-      const served = await ServedFolder.start(root, '', { 'log.retention.ms': '-1' })
+      const written = join(dir, 'written')
+      const served = await ServedDir.start(logDir, '', { 'log.retention.ms': '-1' })
       try {
         await served.ask({ cmd: 'create', topic: 't-later' })
         const { bootstrap } = served
-        await runClients(CLIENTS, 'append', { folder, bootstrap, truth: written })
+        await runClients(CLIENTS, 'append', { folder: dir, bootstrap, truth: written })
       } finally {
         await served.stop()
       }
@@ -155,14 +155,14 @@ describe.each(RELEASES)('Kafka %s', (name) => {
         .split('\n')
         .filter((line) => /\b(ERROR|FATAL)\b/.test(line))
       expect(complaints).toEqual([])
-      const again = join(folder, 'again')
+      const again = join(dir, 'again')
       await release.read(again)
       expect(settings.length).toBeGreaterThan(3)
       expect(await release.settings()).toEqual(settings)
       await release.broker.stop()
       expect(readdirSync(written)).toContain('t-later-0.read_committed')
       expect(differences(written, again)).toEqual([])
-      expect(readdirSync(root).filter((entry) => entry.endsWith('-stray'))).toEqual([])
+      expect(readdirSync(logDir).filter((entry) => entry.endsWith('-stray'))).toEqual([])
     },
     600_000,
   )
@@ -172,7 +172,7 @@ describe.each(RELEASES)('Kafka %s', (name) => {
     async () => {
       await release.broker.start()
       await release.killUnderLoad()
-      const copy = copyOf(root)
+      const copy = copyOf(logDir)
       const { exitStatus, output } = await runCommand(Recover, [
         copy,
         '--no-backup',
@@ -188,10 +188,10 @@ describe.each(RELEASES)('Kafka %s', (name) => {
       )
       // Once it runs, the broker also ends transactions that were decided before it was killed.
       const sameLogs = partitions.filter(
-        (partition) => !hasNewMarkers(join(copy, partition), join(root, partition)),
+        (partition) => !hasNewMarkers(join(copy, partition), join(logDir, partition)),
       )
       const different = sameLogs.flatMap((partition) =>
-        differences(join(copy, partition), join(root, partition))
+        differences(join(copy, partition), join(logDir, partition))
           // The broker's new leadership is an epoch of its own.
           .filter((file) => file !== 'leader-epoch-checkpoint')
           .map((file) => `${partition}/${file}`),

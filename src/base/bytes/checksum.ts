@@ -65,7 +65,7 @@ const SAMPLE = Buffer.alloc(300, 'kafkats')
  * Returns the first entry of {@link CRC32C} that loads and computes the right checksum of
  * {@link SAMPLE} in two parts.
  */
-function firstSound(): [Implementation, Crc] {
+function chooseImplementation(): [Implementation, Crc] {
   const expected = crc32cjs.buf(SAMPLE) >>> 0
   for (const name of Object.keys(CRC32C) as Implementation[]) {
     try {
@@ -85,14 +85,14 @@ let largeCrc32c: [Implementation, Crc] | undefined
  * machine.
  */
 export function checksumImplementation(): Implementation {
-  largeCrc32c ??= firstSound()
+  largeCrc32c ??= chooseImplementation()
   return largeCrc32c[0]
 }
 
 /** CRC-32C of `bytes` as an unsigned number; `initial` continues an earlier sum. */
 export function crc32c(bytes: Uint8Array, initial = 0): number {
   if (bytes.length < NATIVE_CRC32C_FROM_BYTES) return crc32cjs.buf(bytes, initial) >>> 0
-  largeCrc32c ??= firstSound()
+  largeCrc32c ??= chooseImplementation()
   return largeCrc32c[1](bytes, initial)
 }
 
@@ -108,7 +108,7 @@ export const CLAIM_WORDS = 3
  * them all.
  */
 export function countCrc32cMatches(bytes: Uint8Array, claims: Int32Array, count: number): number {
-  largeCrc32c ??= firstSound()
+  largeCrc32c ??= chooseImplementation()
   return (largeCrc32c[1].countMatches ?? countMatchesInTurn)(bytes, claims, count)
 }
 
@@ -116,8 +116,8 @@ export function countCrc32cMatches(bytes: Uint8Array, claims: Int32Array, count:
  * The fallback of {@link countCrc32cMatches} on a machine for which our native module is not built.
  */
 export function countMatchesInTurn(bytes: Uint8Array, claims: Int32Array, count: number): number {
-  for (let held = 0, at = 0; held < count; held++, at += CLAIM_WORDS) {
-    if ((crc32c(bytes.subarray(claims[at], claims[at + 1])) | 0) !== claims[at + 2]) return held
+  for (let matched = 0, at = 0; matched < count; matched++, at += CLAIM_WORDS) {
+    if ((crc32c(bytes.subarray(claims[at], claims[at + 1])) | 0) !== claims[at + 2]) return matched
   }
   return count
 }

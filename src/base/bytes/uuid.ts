@@ -48,6 +48,6 @@ export function randomUuid(): string {
 /**
  * Formats 16 bytes in the standard hexadecimal form with four hyphens, which is not Kafka's form.
  */
-export function uuidText(bytes: Buffer): string {
+export function hyphenatedUuid(bytes: Buffer): string {
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
 }

@@ -4,7 +4,7 @@ import { queueMicrotask } from '../platform/timers.ts'
  * Misses are cached only once the map has this many keys and has had this many deletions. Below
  * that, no lookup is slow.
  */
-const FEW = 100
+const MIN_COUNT_TO_CACHE = 100
 /** The maximum number of cached misses. A full cache is emptied. */
 const MAX_ABSENT = 2000
 
@@ -29,7 +29,12 @@ export class ChurnedMap<Key, Value extends NonNullable<unknown>> extends Map<Key
   override get(key: Key): Value | undefined {
     if (this.#absent?.has(key) === true) return undefined
     const value = super.get(key)
-    if (value === undefined && this.#deletions >= FEW && this.size >= FEW) this.#remember(key)
+    if (
+      value === undefined &&
+      this.#deletions >= MIN_COUNT_TO_CACHE &&
+      this.size >= MIN_COUNT_TO_CACHE
+    )
+      this.#remember(key)
     return value
   }
 

@@ -45,14 +45,14 @@ export function offsetListOf(offsets: BigInt64Array = new BigInt64Array()): Offs
 }
 
 /** Returns the number of the run that contains the offset at `index`. */
-export function runOf({ starts }: OffsetList, index: number): number {
+export function runAtIndex({ starts }: OffsetList, index: number): number {
   return countWhile(starts.length, (run) => (starts[run] ?? 0) <= index) - 1
 }
 
 /** Returns the offset at `index`, or undefined for an index outside the list. */
 export function offsetAt(list: OffsetList, index: number): bigint | undefined {
   if (index < list.from || index >= list.to) return undefined
-  return (list.bases[runOf(list, index)] ?? 0n) + BigInt(list.deltas[index] ?? 0)
+  return (list.bases[runAtIndex(list, index)] ?? 0n) + BigInt(list.deltas[index] ?? 0)
 }
 
 /** Returns the index of the first offset at or above `offset`, or `list.to` if there is none. */

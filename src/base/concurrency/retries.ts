@@ -7,7 +7,7 @@ const MAX_BACKOFF_MS = 1000
  * Exponential backoff between the attempts of one request, with a timeout that starts at the first
  * failure.
  */
-export class Retries {
+export class RetryBackoff {
   readonly #timeoutMs: number
   readonly #signal: AbortSignal | undefined
   #firstFailureMs: number | undefined

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm'
  * The bytes of memory outside V8's heap after the last collection. This is the baseline, because
  * the codecs' memory is never freed.
  */
-let collectedAt = 0
+let baselineBytes = 0
 let gc: (() => void) | undefined
 
 /**
@@ -14,7 +14,7 @@ let gc: (() => void) | undefined
  * milliseconds.
  */
 export function collectBuffersAbove(bytes: number): void {
-  if (getHeapStatistics().external_memory <= collectedAt + bytes) return
+  if (getHeapStatistics().external_memory <= baselineBytes + bytes) return
   if (gc === undefined) {
     setFlagsFromString('--expose-gc')
     // Another thread may have cleared the flag in the meantime. The next call then tries again.
@@ -25,5 +25,5 @@ export function collectBuffersAbove(bytes: number): void {
   // The second collection waits until the buffers that the first has found are freed.
   gc()
   gc()
-  collectedAt = getHeapStatistics().external_memory
+  baselineBytes = getHeapStatistics().external_memory
 }

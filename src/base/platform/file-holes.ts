@@ -5,7 +5,7 @@ const SEEK_DATA = 3
 const SEEK_HOLE = 4
 
 /** A range of byte positions in a file. `end` is exclusive. */
-export type ByteRange = readonly [start: number, end: number]
+export type FileExtent = readonly [start: number, end: number]
 
 /**
  * Returns the parts of a range of a sparse file that hold data and are not holes, in order. Returns
@@ -14,11 +14,11 @@ export type ByteRange = readonly [start: number, end: number]
  * The block count of `stat` cannot replace this, because it does not say where the data is, and
  * compression reduces it.
  */
-export function dataRangesOf(fd: number, range: ByteRange): ByteRange[] {
+export function dataRangesOf(fd: number, range: FileExtent): FileExtent[] {
   const lseek = linuxCalls()?.lseek
   if (lseek === undefined) return [range]
   const [from, to] = range
-  const ranges: ByteRange[] = []
+  const ranges: FileExtent[] = []
   for (let at = from; at < to;) {
     const start = lseek(fd, at, SEEK_DATA)
     if (start === -constants.errno.ENXIO || start >= to) break

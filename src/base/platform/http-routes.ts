@@ -99,8 +99,8 @@ export class HttpRoutes {
       return { agent: new Agent(this.#agentOptions(url)) }
     }
     if (!/^https?:/i.test(named) || !URL.canParse(named)) {
-      const shown = named.replace(/(?<=\/\/).*@/s, '')
-      throw new ProxyError(`the proxy ${shown} is not a valid http:// or https:// URL`, url)
+      const withoutLogin = named.replace(/(?<=\/\/).*@/s, '')
+      throw new ProxyError(`the proxy ${withoutLogin} is not a valid http:// or https:// URL`, url)
     }
     const proxy = new URL(named)
     return { agent: proxyAgent(proxy, url, this.#agentOptions(url, proxy)), proxy: proxy.origin }

@@ -9,18 +9,18 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
 /** The URL of the file that has this code. A program's bundler leaves `import.meta` empty if it writes CommonJS. */
-export const HERE: string = import.meta.url ?? pathToFileURL(__filename).href
+export const MODULE_URL: string = import.meta.url ?? pathToFileURL(__filename).href
 
 /**
  * Whether this code runs from kafkats' own bundle in `dist/bundle`, and not from `base/platform` in
  * the sources.
  */
-export const IS_BUNDLED: boolean = /\/bundle\/[^/]+$/.test(HERE)
+export const IS_BUNDLED: boolean = /\/bundle\/[^/]+$/.test(MODULE_URL)
 
-const ROOT = join(dirname(fileURLToPath(HERE)), IS_BUNDLED ? '../..' : '../../..')
+const PACKAGE_DIR = join(dirname(fileURLToPath(MODULE_URL)), IS_BUNDLED ? '../..' : '../../..')
 
 /** Node's `require`. webpack would replace a plain call of `createRequire`, and then fail on the native modules. */
-export const nodeRequire: NodeJS.Require = Module.createRequire.call(Module, HERE)
+export const nodeRequire: NodeJS.Require = Module.createRequire.call(Module, MODULE_URL)
 
 let isChecked = false
 
@@ -28,7 +28,7 @@ let isChecked = false
 export function warnIfMoved(): void {
   if (isChecked) return
   isChecked = true
-  if (existsSync(join(ROOT, 'packages/loops/prebuilt'))) return
+  if (existsSync(join(PACKAGE_DIR, 'packages/loops/prebuilt'))) return
   process.emitWarning(
     "kafkats runs without the files of its package, so it lacks its native modules, the system's file locks and its worker " +
       'threads. If this program is bundled, mark kafkats as external, and install it beside the bundle.',
@@ -39,5 +39,5 @@ export function warnIfMoved(): void {
 /** The absolute path of a file that comes with kafkats, given its path from the directory of `package.json`. */
 export function packagedFile(path: string): string {
   warnIfMoved()
-  return join(ROOT, path)
+  return join(PACKAGE_DIR, path)
 }

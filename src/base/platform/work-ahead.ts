@@ -26,7 +26,7 @@ import { nextTurn } from './timers.ts'
 /**
  * The result of a task, which can be sent to another thread, with its approximate size in memory.
  */
-export interface Done<R> {
+export interface TaskResult<R> {
   /**
    * The result, or undefined if the pass has to do the work itself, as after an error that it must
    * report.
@@ -40,10 +40,10 @@ export interface Done<R> {
  *
  * @param onProgress receives the number of log bytes that a long task has processed so far
  */
-export type Task<R> = (index: number, onProgress?: (doneBytes: number) => void) => Done<R>
+export type Task<R> = (index: number, onProgress?: (doneBytes: number) => void) => TaskResult<R>
 
 /** A task that only workers run may be asynchronous. */
-type WorkerTask<R> = (...args: Parameters<Task<R>>) => Done<R> | Promise<Done<R>>
+type WorkerTask<R> = (...args: Parameters<Task<R>>) => TaskResult<R> | Promise<TaskResult<R>>
 
 /** The limits at which workers pause, so that their results do not fill the memory. */
 export interface AheadLimits {
@@ -67,7 +67,7 @@ const LIMITS: AheadLimits = { waitingBytes: 16 * 1024 * 1024, unreceivedCount: I
 const MAX_LATER_TASKS = 8
 
 /** The message that describes a list of tasks to a worker. */
-export interface AheadOrder<J> {
+export interface TaskListSpec<J> {
   readonly id: number
   /** Plain data, from which the worker makes the task. */
   readonly job: J
@@ -81,7 +81,7 @@ export interface AheadOrder<J> {
 }
 
 /** A worker's message about a task: its progress in bytes, or finally its result. */
-export type Answer<R> = readonly [listId: number, index: number, news: number | Done<R>]
+export type TaskMessage<R> = readonly [listId: number, index: number, news: number | TaskResult<R>]
 
 /**
  * The indexes of the counters on a list's board.
@@ -128,7 +128,7 @@ export class WorkAhead {
     for (const worker of this.#workers.start(count)) {
       const { port1, port2 } = new (threads().MessageChannel)()
       this.#ports.push(port1)
-      port1.on('message', (answer: Answer<unknown>) => this.#deliver(answer))
+      port1.on('message', (answer: TaskMessage<unknown>) => this.#deliver(answer))
       worker.on('exit', (code) => {
         this.#hasLostWorker ||= code !== 0
         for (const list of this.#lists.values()) list.wake()
@@ -170,11 +170,11 @@ export class WorkAhead {
   /** Receives at most one message of each worker, and returns whether there was any. */
   #receive(): boolean {
     const received = this.#ports.flatMap((port) => threads().receiveMessageOnPort(port) ?? [])
-    for (const { message } of received) this.#deliver(message as Answer<unknown>)
+    for (const { message } of received) this.#deliver(message as TaskMessage<unknown>)
     return received.length > 0
   }
 
-  #deliver(answer: Answer<unknown>): void {
+  #deliver(answer: TaskMessage<unknown>): void {
     this.#lists.get(answer[0])?.accept(answer)
   }
 }
@@ -192,18 +192,18 @@ interface ListOwner {
  * changed their partition. The result of a task that was taken or skipped is undefined.
  */
 export class TaskList<R> {
-  readonly order: AheadOrder<unknown>
+  readonly order: TaskListSpec<unknown>
   /**
    * The log bytes that workers have processed in the tasks which the pass has yet to take, for a
    * progress display.
    */
   doneBytes = 0
   readonly #owner: ListOwner
-  readonly #done = new Map<number, Done<R>>()
+  readonly #done = new Map<number, TaskResult<R>>()
   readonly #progress = new Map<number, number>()
   #news: PromiseWithResolvers<void> | undefined
 
-  constructor(order: AheadOrder<unknown>, owner: ListOwner) {
+  constructor(order: TaskListSpec<unknown>, owner: ListOwner) {
     this.order = order
     this.#owner = owner
   }
@@ -295,7 +295,7 @@ export class TaskList<R> {
   }
 
   /** Takes a worker's message from the {@link WorkAhead}. */
-  accept([, index, news]: Answer<R>): void {
+  accept([, index, news]: TaskMessage<R>): void {
     this.#keep(index, news)
     if (typeof news !== 'number') {
       Atomics.sub(this.order.board, UNRECEIVED, 1)
@@ -329,7 +329,7 @@ export class TaskList<R> {
     return index !== undefined
   }
 
-  #keep(index: number, news: number | Done<R>): void {
+  #keep(index: number, news: number | TaskResult<R>): void {
     if (typeof news === 'number') {
       this.doneBytes += news - (this.#progress.get(index) ?? 0)
       this.#progress.set(index, news)
@@ -375,7 +375,7 @@ export function serveTasks<J>(
 ): void {
   parent?.once('message', (port: Threads.MessagePort) => {
     let done = Promise.resolve()
-    port.on('message', (order: AheadOrder<J> | null) => {
+    port.on('message', (order: TaskListSpec<J> | null) => {
       done = done.then(async () => {
         if (order === null) return port.close()
         const task = await taskOf(order.job)
@@ -387,12 +387,12 @@ export function serveTasks<J>(
 
 /** Does a worker's share of a list, and resolves when no task is free. */
 export async function runTasks<R>(
-  order: AheadOrder<unknown>,
+  order: TaskListSpec<unknown>,
   task: WorkerTask<R>,
-  port: { postMessage(answer: Answer<R>): void },
+  port: { postMessage(answer: TaskMessage<R>): void },
 ): Promise<void> {
   const { id, count, limits, board } = order
-  const run = async (index: number): Promise<Answer<R>> => {
+  const run = async (index: number): Promise<TaskMessage<R>> => {
     try {
       const done = await task(index, (doneBytes) => port.postMessage([id, index, doneBytes]))
       return [id, index, counted(order, done)]
@@ -416,12 +416,12 @@ export async function runTasks<R>(
   }
 }
 
-function firstFree({ board }: AheadOrder<unknown>): number {
+function firstFree({ board }: TaskListSpec<unknown>): number {
   return Math.max(Atomics.load(board, NEXT), Atomics.load(board, NEEDED))
 }
 
 /** Claims the first free task. Returns undefined if there is none, or if it has to wait for room. */
-function claim({ board, count, limits }: AheadOrder<unknown>): number | undefined {
+function claim({ board, count, limits }: TaskListSpec<unknown>): number | undefined {
   for (;;) {
     const [next, needed] = [Atomics.load(board, NEXT), Atomics.load(board, NEEDED)]
     const index = Math.max(next, needed)
@@ -432,11 +432,11 @@ function claim({ board, count, limits }: AheadOrder<unknown>): number | undefine
 }
 
 /** Adds the size of a result to the board's total of waiting results, and returns the result. */
-function counted<R>({ board }: AheadOrder<unknown>, done: Done<R>): Done<R> {
+function counted<R>({ board }: TaskListSpec<unknown>, done: TaskResult<R>): TaskResult<R> {
   Atomics.add(board, WAITING_KIB, kibOf(done))
   return done
 }
 
-function kibOf(done: Done<unknown> | undefined): number {
+function kibOf(done: TaskResult<unknown> | undefined): number {
   return Math.ceil((done?.bytes ?? 0) / 1024)
 }

@@ -2,7 +2,7 @@
  * Lists the worker modules by name, and finds their files. Workers are started by name because
  * their files have different paths in the bundle and in the sources.
  */
-import { HERE, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
+import { MODULE_URL, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
 
 /** The modules that worker threads and child processes run, below `src` and without their extension. */
 export const WORKERS = {
@@ -32,8 +32,11 @@ export function bundledWorker(name: string): string {
 export const workerFiles = {
   locate(name: WorkerName): URL {
     warnIfMoved()
-    if (IS_BUNDLED) return new URL(bundledWorker(name), HERE)
-    return new URL(`../../${WORKERS[name]}${HERE.endsWith('.ts') ? '.ts' : '.js'}`, HERE)
+    if (IS_BUNDLED) return new URL(bundledWorker(name), MODULE_URL)
+    return new URL(
+      `../../${WORKERS[name]}${MODULE_URL.endsWith('.ts') ? '.ts' : '.js'}`,
+      MODULE_URL,
+    )
   },
 }
 

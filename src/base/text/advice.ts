@@ -56,7 +56,7 @@ export function advice(
   texts: TemplateStringsArray,
   ...values: readonly (HintPart | Advice)[]
 ): Advice {
-  const hintParts = texts.flatMap((text, i) => [text, ...partsOf(values[i] ?? '')])
+  const hintParts = texts.flatMap((text, i) => [text, ...hintPartsOf(values[i] ?? '')])
   return { hint: hintText(hintParts), hintParts }
 }
 
@@ -66,7 +66,7 @@ export function adviceOf(error: KafkatsError): Advice | undefined {
   return hint === undefined ? undefined : { hint, hintParts }
 }
 
-export function partsOf(value: HintPart | Advice): readonly HintPart[] {
+export function hintPartsOf(value: HintPart | Advice): readonly HintPart[] {
   if (typeof value === 'string' || !('hint' in value)) return [value]
   const { hint, hintParts = [] } = value
   return hintParts.length === 0 ? [hint] : hintParts
@@ -97,8 +97,9 @@ function commandText(
   { name, dirs, needsReplica, flags = [] }: HintCommand,
   place: HintPlace,
 ): string {
-  const isElsewhere = isRepair(name) && (place.kafkaName !== undefined || place.isJoined === true)
-  const words = [name, isElsewhere ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
+  const needsNewDirectory =
+    isRepair(name) && (place.kafkaName !== undefined || place.isJoined === true)
+  const words = [name, needsNewDirectory ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
   const changesLog = isRepair(name) && name !== 'restore' && !flags.includes('--salvage')
   const isStale = changesLog && words.slice(1).some((dir) => place.hasStaleLock?.(dir))
   if (needsReplica === true) {

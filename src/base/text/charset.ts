@@ -39,7 +39,7 @@ export class Utf8Converter {
   #refusesNul: boolean
   #isAtStart = true
   /** The first bytes of a UTF-8 character that the previous chunk ended in. */
-  #held = Buffer.alloc(0)
+  #partialCharacter = Buffer.alloc(0)
 
   /**
    * @param start the first bytes of the text, with the whole of its byte order mark
@@ -76,10 +76,11 @@ export class Utf8Converter {
   }
 
   #wholeCharacters(chunk: Buffer, isLast: boolean): Buffer {
-    const bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk])
+    const bytes =
+      this.#partialCharacter.length === 0 ? chunk : Buffer.concat([this.#partialCharacter, chunk])
     const end = isLast ? bytes.length : endOfWholeCharacters(bytes)
     // The caller may use the memory of the chunk again.
-    this.#held = Buffer.from(bytes.subarray(end))
+    this.#partialCharacter = Buffer.from(bytes.subarray(end))
     const hasMark = this.#isAtStart && getBOMEncoding(bytes) === 'utf-8'
     this.#isAtStart &&= end === 0
     return bytes.subarray(hasMark ? UTF8_MARK.length : 0, end)

@@ -3,7 +3,7 @@
 const DECIMAL = /^\s*([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?\s*$/i
 
 /** A number with all its digits: `sign` times 0.`digits` times ten to the `exponent`. */
-export interface Decimal {
+export interface ComparableDecimal {
   readonly sign: number
   /** The significant digits, without leading zeros. */
   readonly digits: string
@@ -11,7 +11,7 @@ export interface Decimal {
 }
 
 /** Parses a decimal number, ignoring whitespace around it. Returns undefined for any other text. */
-export function parseDecimal(text: string): Decimal | undefined {
+export function parseComparableDecimal(text: string): ComparableDecimal | undefined {
   const [, sign, whole = '', fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? []
   if (sign === undefined) return undefined
   const digits = (whole + fraction).replace(/^0+/, '')
@@ -27,7 +27,7 @@ export function parseDecimal(text: string): Decimal | undefined {
  * Returns a negative number if `a` is less than `b`, 0 if they are equal, and a positive number
  * otherwise. Unlike a comparison of doubles, it tells long ids apart.
  */
-export function compareDecimals(a: Decimal, b: Decimal): number {
+export function compareDecimals(a: ComparableDecimal, b: ComparableDecimal): number {
   if (a.sign !== b.sign) return a.sign - b.sign
   if (a.exponent !== b.exponent) return a.sign * (a.exponent - b.exponent)
   const x = a.digits.padEnd(b.digits.length, '0')

@@ -28,7 +28,7 @@ import {
 import type { JsonTimestamp } from './json-timestamp.ts'
 import { quoteNonFinite } from './non-finite.ts'
 
-export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'string' | 'nested'
+export type JsonFieldKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'string' | 'nested'
 
 const NOTHING = Buffer.alloc(0)
 
@@ -76,7 +76,7 @@ interface FieldTree {
  * JavaScript, the last of two equal names counts, and an array has a `length`.
  */
 export class JsonField {
-  kind: JsonKind = 'missing'
+  kind: JsonFieldKind = 'missing'
   readonly #name: WantedString
   /** The array index that the name stands for, or -1 if the name is not a number. */
   readonly #index: number
@@ -294,7 +294,7 @@ export class JsonField {
   }
 }
 
-function kindOf(firstByte: number): JsonKind {
+function kindOf(firstByte: number): JsonFieldKind {
   switch (firstByte) {
     case QUOTE:
       return 'string'

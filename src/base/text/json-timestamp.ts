@@ -1,4 +1,4 @@
-import { isAt } from '../bytes/is-at.ts'
+import { hasBytesAt } from '../bytes/is-at.ts'
 import { parseDateTime } from './date-time.ts'
 import { BACKSLASH, BLANK, COLON, COMMA, stringAt } from './json-scan.ts'
 
@@ -82,7 +82,7 @@ export class JsonTimestamp {
     if (bytes[start + HOURS_END] !== COLON || bytes[start + MINUTES_END] !== COLON) return false
     const hasSameZone =
       this.#zone.length > 0
-        ? isAt(bytes, zoneStart, this.#zone)
+        ? hasBytesAt(bytes, zoneStart, this.#zone)
         : zoneStart === start + SECONDS_END ||
           (bytes[end - 2] === UPPER_Z && digitAt(bytes, end - 3) <= 9)
     return hasSameZone && this.#differsBefore(SECONDS_END, bytes, start)
@@ -134,17 +134,18 @@ export class JsonTimestamp {
     const century = this.#number(bytes, false)
     const year = this.#number(bytes, false)
     if ((century | year) < 0) return false
-    const hasMarks = this.#skips(bytes, HYPHEN, SLASH)
-    const month = this.#number(bytes, hasMarks)
-    if (hasMarks && !this.#skips(bytes, HYPHEN, SLASH)) return false
-    const day = this.#number(bytes, hasMarks)
+    const hasSeparators = this.#skips(bytes, HYPHEN, SLASH)
+    const month = this.#number(bytes, hasSeparators)
+    if (hasSeparators && !this.#skips(bytes, HYPHEN, SLASH)) return false
+    const day = this.#number(bytes, hasSeparators)
     if ((month | day) < 0) return false
     if (((bytes[this.#at] ?? 0) | LOWER_CASE_BIT) === LOWER_T) this.#at++
-    else if (hasMarks && bytes[this.#at] === BLANK) while (bytes[this.#at] === BLANK) this.#at++
-    else if (hasMarks && this.#at === end - 1)
+    else if (hasSeparators && bytes[this.#at] === BLANK)
+      while (bytes[this.#at] === BLANK) this.#at++
+    else if (hasSeparators && this.#at === end - 1)
       return this.#take(century * 100 + year, month, day, 0)
     else return false
-    const time = this.#readClock(bytes, hasMarks)
+    const time = this.#readClock(bytes, hasSeparators)
     if (Number.isNaN(time)) return false
     return this.#take(
       century * 100 + year,
@@ -159,11 +160,11 @@ export class JsonTimestamp {
   }
 
   /** Reads a time of day as seconds since midnight, or NaN if it is invalid. */
-  #readClock(bytes: Buffer, hasMarks: boolean): number {
-    const hours = this.#number(bytes, hasMarks)
-    if (hasMarks && !this.#skips(bytes, COLON)) return Number.NaN
+  #readClock(bytes: Buffer, hasSeparators: boolean): number {
+    const hours = this.#number(bytes, hasSeparators)
+    if (hasSeparators && !this.#skips(bytes, COLON)) return Number.NaN
     const minutes = this.#number(bytes, false)
-    const hasSeconds = !hasMarks || this.#skips(bytes, COLON)
+    const hasSeconds = !hasSeparators || this.#skips(bytes, COLON)
     const seconds = hasSeconds ? this.#number(bytes, false) : 0
     if ((hours | minutes | seconds) < 0 || minutes > 59 || seconds > 59) return Number.NaN
     if (hasSeconds && this.#skips(bytes, DOT, COMMA) && !this.#readFraction(bytes))
@@ -219,7 +220,8 @@ function zoneSeconds(bytes: Buffer, start: number, end: number): number {
   let key = 0
   for (let at = start; at < end; at++) key = (key * 31 + (bytes[at] ?? 0)) & 0xffffff
   const known = zones.get(key)
-  if (known?.bytes.length === end - start && isAt(bytes, start, known.bytes)) return known.seconds
+  if (known?.bytes.length === end - start && hasBytesAt(bytes, start, known.bytes))
+    return known.seconds
   const written = Buffer.from(bytes.subarray(start, end))
   const text = JSON.parse(`"${written.toString()}"`) as string
   const ms = text.startsWith(':') ? undefined : parseDateTime(`1970-01-01 00:00${text}`)

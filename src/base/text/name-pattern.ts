@@ -1,6 +1,6 @@
 import { RE2JS, RE2JSSyntaxException } from 're2js'
 import { InvalidArgumentError } from '../errors.ts'
-import { isTooLarge } from './pattern-size.ts'
+import { isPatternTooLarge } from './pattern-size.ts'
 import { shellQuoted } from './shell-quoted.ts'
 
 /**
@@ -100,7 +100,7 @@ export class NamePattern {
 
 /** Compiles an expression, or returns the reason why it is invalid. */
 function compiled(text: string): RE2JS | string {
-  if (isTooLarge(text)) return 'it is too large'
+  if (isPatternTooLarge(text)) return 'it is too large'
   try {
     return RE2JS.compile(text)
   } catch (error) {

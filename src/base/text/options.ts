@@ -43,7 +43,7 @@ export const STRING = ofType('string', 'a string')
 export const NUMBER = ofType('number', 'a number')
 export const BIGINT = ofType('bigint', 'a bigint, such as 42n')
 export const FUNCTION = ofType('function', 'a function')
-export const OBJECT: OptionType = { expected: 'an object', accepts: isPlain }
+export const OBJECT: OptionType = { expected: 'an object', accepts: isPlainObject }
 export const WHOLE_NUMBER: OptionType = {
   expected: 'a whole number from 0 on',
   accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
@@ -85,7 +85,7 @@ export function oneOf(choices: readonly string[]): OptionType {
 export function objectOf(example: string, types: TypesByName, hints?: Hints): OptionType {
   return {
     expected: `an object such as ${example}`,
-    accepts: isPlain,
+    accepts: isPlainObject,
     checked: (value, what) => checkedOptions(value, what, types, hints),
   }
 }
@@ -115,7 +115,7 @@ export function checkedOptions<Options>(
   types: TypesByName,
   hints: Hints = {},
 ): Options {
-  if (!isPlain(options)) {
+  if (!isPlainObject(options)) {
     const example = `an object such as { ${publicNames(types)[0]} }`
     throw wrongArgument(`the options of ${owner}`, example, options)
   }
@@ -163,7 +163,7 @@ export function wrongArgument(
  * Whether a value is a plain object, and not an array or a map. This is also true of objects from
  * another realm, such as Jest's sandbox.
  */
-export function isPlain(value: unknown): value is Record<string, unknown> {
+export function isPlainObject(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
 

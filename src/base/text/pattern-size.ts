@@ -25,7 +25,7 @@ const COUNT = /(\)|\\E)?\{(\d{1,4})(?:,(\d{0,4}))?\}/g
  * Whether a regular expression may be too large once its repetitions are expanded. The pattern is
  * not parsed, so a group's count is applied to the whole pattern.
  */
-export function isTooLarge(pattern: string): boolean {
+export function isPatternTooLarge(pattern: string): boolean {
   if (pattern.length > MAX_SIZE) return true
   let size = pattern.length
   let copies = 1

@@ -34,13 +34,13 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
     const aligned = -bytes.byteOffset & 3
     const count = (length - aligned) >> 2
     const words = new Int32Array(bytes.buffer, bytes.byteOffset + aligned, count)
-    while (at < aligned && isPlain(bytes[at] ?? 0, withQuotes)) at++
+    while (at < aligned && isPlainByte(bytes[at] ?? 0, withQuotes)) at++
     if (at < aligned) return at
     let i = 0
     while (i < count && isPlainWord(words[i] ?? 0, withQuotes)) i++
     at += i * 4
   }
-  while (at < length && isPlain(bytes[at] ?? 0, withQuotes)) at++
+  while (at < length && isPlainByte(bytes[at] ?? 0, withQuotes)) at++
   return at
 }
 
@@ -59,6 +59,6 @@ export function isPlainWord(word: number, withQuotes: boolean): boolean {
 }
 
 /** Whether {@link plainTextBytes} counts a byte. */
-export function isPlain(byte: number, withQuotes: boolean): boolean {
+export function isPlainByte(byte: number, withQuotes: boolean): boolean {
   return byte >= 0x20 && byte < DELETE && byte !== BACKSLASH && (withQuotes || byte !== QUOTE)
 }

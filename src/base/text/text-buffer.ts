@@ -2,7 +2,7 @@ import { grownBuffer } from '../bytes/grown-buffer.ts'
 import { int64ToNumber } from '../bytes/int64.ts'
 import { asDataView } from '../bytes/views.ts'
 import { unpooledBuffer, zeroedBuffer } from '../platform/allocation.ts'
-import { isPlain, isPlainWord, plainTextBytes } from './plain-text.ts'
+import { isPlainByte, isPlainWord, plainTextBytes } from './plain-text.ts'
 
 const CAPACITY = 16 * 1024
 /**
@@ -150,7 +150,8 @@ export class TextBuffer {
       }
     }
     const buffer = this.#buffer
-    for (; at < end && isPlain(source[at] ?? 0, true); at++) buffer[at + shift] = source[at] ?? 0
+    for (; at < end && isPlainByte(source[at] ?? 0, true); at++)
+      buffer[at + shift] = source[at] ?? 0
     this.#length = at + shift
     return at
   }

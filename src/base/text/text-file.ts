@@ -18,11 +18,11 @@ const CHUNK_BYTES = 65_536
  * error for one that cannot be read.
  */
 export function readTextFile(path: string): string {
-  return decodeText(readSmallFile(path), path)
+  return decodeTextFile(readSmallFile(path), path)
 }
 
 /** {@link readTextFile} for a file that has been read already, because a pipe can be read only once. */
-export function decodeText(bytes: Buffer, path: string): string {
+export function decodeTextFile(bytes: Buffer, path: string): string {
   let text = ''
   try {
     for (const part of new Utf8Converter(bytes).push(bytes, true)) text += part.toString()

@@ -3,7 +3,7 @@
  * string. This is the fast path of `escapeText` (base/text/escape.ts) for keys and values.
  */
 import { escapeText } from './escape.ts'
-import { isPlain } from './plain-text.ts'
+import { isPlainByte } from './plain-text.ts'
 
 const CODE_POINTS = 0x110000
 /**
@@ -32,7 +32,7 @@ export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): num
   for (let asciiBytes = 0; at < end;) {
     const first = bytes[at] ?? 0
     if (first < 0x80) {
-      if (++asciiBytes > MAX_ASCII_BYTES || !isPlain(first, true)) break
+      if (++asciiBytes > MAX_ASCII_BYTES || !isPlainByte(first, true)) break
       at++
       continue
     }

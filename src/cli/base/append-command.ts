@@ -8,8 +8,8 @@ import { LossNotAcceptedError } from '../../base/errors.ts'
 import { isStdin } from '../../formats/input/input.ts'
 import type { AppendContext } from '../../operations/append/context.ts'
 import { withoutBatches } from '../../operations/append/dry-run.ts'
-import type { AppendedTotals, AppendOutcome } from '../../operations/append/sink.ts'
-import { beginAgain, wordsOf } from '../../operations/append/take-back.ts'
+import type { AppendedTotals, FeedOutcome } from '../../operations/append/sink.ts'
+import { rollBackEarlierRun, journalKeyOf } from '../../operations/append/take-back.ts'
 import { appendText } from '../../render/append-text.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import type { ErrorJson } from '../../sources/error-json.ts'
@@ -22,7 +22,7 @@ import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
  * The result that `--json` prints: the totals of the appended records, or the error that ended the
  * append early together with the totals of the records that stay.
  */
-export type AppendResult =
+export type AppendCommandResult =
   | AppendedTotals
   | { readonly error: ErrorJson; readonly result: AppendedTotals }
 
@@ -30,13 +30,13 @@ export type AppendResult =
  * A command that appends records. If it fails after some records were written, it reports both
  * those records and the error.
  */
-export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
+export abstract class AppendCommand<R = AppendCommandResult> extends BaseCommand<R> {
   /** The terminal and the signals of this command, for the code that does its work. */
   protected readonly context: AppendContext = {
     signal: this.interruption.signal,
-    deferSignals: () => void this.interruption.hold(),
+    deferSignals: () => void this.interruption.deferSignals(),
     interruptible: (feed) => (sink) =>
-      abandonedSoonAfter(this.interruption.hold(), feed(sink), () =>
+      abandonedSoonAfter(this.interruption.deferSignals(), feed(sink), () =>
         this.note(
           'some records were not acknowledged; they are not counted, but may have been written',
         ),
@@ -65,22 +65,25 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
    * except in a dry run.
    * @returns the text that identifies this command in a journal
    */
-  protected beginAgain(
+  protected rollBackEarlierRun(
     command: string,
     dir: string,
     inputs: readonly string[],
-    flags: Parameters<typeof wordsOf>[2] &
+    flags: Parameters<typeof journalKeyOf>[2] &
       Readonly<Record<'dry-run' | 'broker-is-stopped', boolean>>,
   ): string {
-    const words = wordsOf(command, inputs, flags)
+    const journalKey = journalKeyOf(command, inputs, flags)
     const { onNote } = this.context
     if (!flags['dry-run'])
-      beginAgain(dir, words, flags, { brokerIsStopped: flags['broker-is-stopped'], onNote })
-    return words
+      rollBackEarlierRun(dir, journalKey, flags, {
+        brokerIsStopped: flags['broker-is-stopped'],
+        onNote,
+      })
+    return journalKey
   }
 
   /** Prints the totals, then the error if there was one, and returns the result for `--json`. */
-  protected report({ totals, failure }: AppendOutcome<AppendedTotals>): AppendResult {
+  protected report({ totals, failure }: FeedOutcome<AppendedTotals>): AppendCommandResult {
     // Lines are wrapped only on a terminal, because scripts expect one line for each partition.
     this.print(appendText(totals, process.stdout.isTTY ? this.width : Infinity))
     return failure === undefined ? totals : { error: this.reportFailure(failure), result: totals }

@@ -1,4 +1,4 @@
-import type { Dumped } from '../../operations/dump/held-partition.ts'
+import type { DumpEvent } from '../../operations/dump/held-partition.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'
@@ -10,7 +10,7 @@ export abstract class DumpCommand extends ReadingCommand {
    * a promise to wait for, or an error. The output is flushed before an error is reported, so that
    * the error appears in its place.
    */
-  protected async printPieces(pieces: Iterable<Dumped>, format: string): Promise<void> {
+  protected async printDump(pieces: Iterable<DumpEvent>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')
     try {
       for (const piece of pieces) {

@@ -24,7 +24,8 @@ import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'
 
 /** The name of one partition with its result, or with the error that prevented a result. */
-export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
+export type InspectedPartition<R> = RowName &
+  ({ readonly result: R } | { readonly error: ErrorJson })
 
 /**
  * The callbacks with which a command inspects each partition. `F` is the type that `inspect`
@@ -110,15 +111,15 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
       absences = atBothEnds,
       onFound,
     }: Inspection<F>,
-  ): Promise<readonly PartitionOutcome<R>[]> {
-    const outcomes: PartitionOutcome<R>[] = []
+  ): Promise<readonly InspectedPartition<R>[]> {
+    const outcomes: InspectedPartition<R>[] = []
     survey(source, 'offsets')
     const all = source.partitions({ joinsFiles: this.joinsFiles })
     const nameOf = rowNamer(
       source,
-      all.map(({ shown }) => shown),
+      all.map(({ displayPath }) => displayPath),
     )
-    const rows = all.map((path) => ({ ...nameOf(path.shown), partition: path.name, path }))
+    const rows = all.map((path) => ({ ...nameOf(path.displayPath), partition: path.name, path }))
     for (const { path: partition, ...row } of labelled(rows)) {
       const name = { ...row, partition: partition.name }
       try {
@@ -161,7 +162,7 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
    */
   protected resultOf(
     { isList }: Source,
-    outcomes: readonly PartitionOutcome<R>[],
+    outcomes: readonly InspectedPartition<R>[],
     named: (name: RowName, result: R) => Named,
   ): R | readonly (Named | PartitionError)[] {
     const [only] = outcomes
@@ -177,7 +178,10 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
    * Prints the text of each result. If there are several partitions, each gets a heading with its
    * name.
    */
-  protected printEach(outcomes: readonly PartitionOutcome<R>[], text: (result: R) => string): void {
+  protected printEach(
+    outcomes: readonly InspectedPartition<R>[],
+    text: (result: R) => string,
+  ): void {
     const parts = labelled(outcomes).flatMap((outcome) => {
       if ('error' in outcome) return []
       const body = text(outcome.result)

@@ -17,19 +17,23 @@ import {
   topicSettings,
   withheldText,
 } from '../../sources/locate/topic-settings.ts'
-import { Consequences } from '../../operations/groups/consequences.ts'
+import { ConsumerImpact } from '../../operations/groups/consequences.ts'
 import {
   hasWork,
   type RepairResult,
   type RepairTarget,
-  takesRecords,
+  removesRecords,
 } from '../../operations/repair/result.ts'
-import { leaveDisk, onDisk, type RepairOptions } from '../../operations/repair/run.ts'
+import {
+  closeRepairOptions,
+  openRepairOptions,
+  type RepairOptions,
+} from '../../operations/repair/run.ts'
 import { ensureAccepted } from '../../operations/repair/planned-losses.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
 import { isHealthy, repairSummary } from '../../render/repair/summary.ts'
-import { repairText, type TextLength } from '../../render/repair/result.ts'
+import { repairText, type RepairTextOptions } from '../../render/repair/result.ts'
 import { settingsText } from '../../render/repair/settings.ts'
 import { plural } from '../../render/format.ts'
 import { wrap } from '../../render/wrap.ts'
@@ -45,14 +49,14 @@ import { damageInResult } from '../../sources/omission.ts'
 export abstract class RepairCommand<R> extends BaseCommand<R> {
   static override enableJsonFlag = true
   /** Adds to a result what the shorter log means for consumer groups and open transactions. */
-  protected readonly consequences = new Consequences()
+  protected readonly consequences = new ConsumerImpact()
 
   /**
    * Builds the options of a repair from its flags. The file system in them is released when the
    * command ends.
    */
   protected optionsOf(flags: RepairFlags): RepairOptions {
-    const options = onDisk(
+    const options = openRepairOptions(
       {
         config: parseConfig(flags.config ?? []),
         now: nowOf(flags.now),
@@ -66,12 +70,12 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         followLinks: flags['follow-links'],
         // While a repair is being planned, a signal may end the process at once. From the first
         // change on, signals are deferred until the partition is finished.
-        beforeChange: () => this.interruption.hold(),
+        beforeChange: () => this.interruption.deferSignals(),
         onLoss: (text) => this.note(text),
       },
       (text) => this.note(text),
     )
-    this.closeAtEnd({ close: () => leaveDisk(options) })
+    this.closeAtEnd({ close: () => closeRepairOptions(options) })
     return options
   }
 
@@ -95,7 +99,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     })
   }
 
-  protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): TextLength {
+  protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): RepairTextOptions {
     return { width: this.width, isVerbose: verbose }
   }
 
@@ -133,11 +137,11 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
    * is printed once, followed by the number of other partitions that it affects.
    */
   protected async printFailures<T>(work: (observers: EachObservers) => Promise<T>): Promise<T> {
-    const inRoot = new Map<string, number>()
+    const failuresByFile = new Map<string, number>()
     const onFailure: EachObservers['onFailure'] = (error, target) => {
       const file = (error instanceof KafkatsError && error.file) || ''
-      const before = inRoot.get(file) ?? 0
-      if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
+      const before = failuresByFile.get(file) ?? 0
+      if (dirname(file) === dirname(target.dir)) failuresByFile.set(file, before + 1)
       if (!this.jsonEnabled() && before === 0) this.reportError(error)
       this.setExitStatus(this.exitStatusOf(error))
     }
@@ -149,7 +153,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       betweenLocked: () => pendingSignals(),
     })
     await interruption.release()
-    for (const [file, count] of inRoot) {
+    for (const [file, count] of failuresByFile) {
       if (count > 1 && !this.jsonEnabled())
         this.note(`the error for ${file} concerns ${plural(count - 1, 'other partition')}, too`)
     }
@@ -169,7 +173,7 @@ interface PartitionRepair<R> {
    */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: PartitionPath, options: RepairOptions) => R
-  readonly text?: (result: R, length?: TextLength) => string
+  readonly text?: (result: R, length?: RepairTextOptions) => string
 }
 
 /**
@@ -197,7 +201,7 @@ export abstract class PartitionRepairCommand<
   ): Promise<R> {
     const given = this.optionsOf(flags)
     const target = repairTarget(path, given.fs)
-    this.sourceOf([path], {}, given).notePassedOver()
+    this.sourceOf([path], {}, given).noteSkippedEntries()
     const known = topicSettings(given.fs)(target.dir, given.config)
     const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)
@@ -205,13 +209,13 @@ export abstract class PartitionRepairCommand<
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && asksFirst(flags)) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
-      const shown = text(plan, { ...layout, isQuestion: true })
+      const planText = text(plan, { ...layout, isQuestion: true })
       // A no needs no handling in this branch. Without consent the repair itself refuses to lose
       // valid records, and names them.
       if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined || plan.takesKeptRecords) {
         const warning = plan.takesKeptRecords ? 'This mirror may have their only copy. ' : ''
-        options.acceptLoss = await agrees(`${shown}${warning}Do it?`)
-      } else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
+        options.acceptLoss = await agrees(`${planText}${warning}Do it?`)
+      } else if (removesRecords(plan) && !(await this.confirms(planText))) return plan
     }
     const result = this.consequences.addTo(repair(target, options), target)
     this.print(text(result, layout))
@@ -245,7 +249,7 @@ export abstract class PartitionRepairCommand<
  * the result itself for one partition directory, and a list of results for a log directory or
  * several paths.
  */
-export abstract class PartitionsRepairCommand<
+export abstract class MultiPartitionRepairCommand<
   R extends { readonly partition: string },
 > extends RepairCommand<OneOrList<R>> {
   static override strict = false
@@ -258,7 +262,7 @@ export abstract class PartitionsRepairCommand<
    */
   protected async printRepairs(
     options: RepairOptions,
-    layout: TextLength,
+    layout: RepairTextOptions,
     repairAll: (observers: RepairObservers) => Promise<OneOrList<RepairResult>>,
     question = options.backup
       ? 'Accept this loss, and keep what is removed in a backup?'
@@ -280,7 +284,7 @@ export abstract class PartitionsRepairCommand<
         }
       })
       if (layout.isVerbose === true || !isHealthy(result))
-        this.print(repairText(result, { ...layout, isNew: this.said.isNew }))
+        this.print(repairText(result, { ...layout, isNew: this.printedNotes.isNew }))
       const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
       if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
         const count = plural(++damagedCount, 'partition needs', 'partitions need')

@@ -7,7 +7,7 @@ import { withOperationProgress } from '../progress.ts'
  * The base class of `topics`, `groups` and `metadata`, which summarize the log directories of a
  * node, including its metadata log.
  */
-export abstract class RootCommand<T> extends ReadingCommand<T> {
+export abstract class LogDirCommand<T> extends ReadingCommand<T> {
   /**
    * Runs `summarize` with a progress line, and prints its result as text. The notes and errors that
    * came up meanwhile are printed below the result.

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { sizeFlag } from '../flags/common.ts'
-import { yieldToEventLoop, startProgress, type Progress } from '../progress.ts'
+import { yieldToEventLoop, startProgress, type ProgressLine } from '../progress.ts'
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
@@ -58,7 +58,7 @@ export function withAll<T extends string>(given: readonly (T | 'all')[], every: 
  * benchmark, and yields to the event loop so that signals are handled.
  */
 export const benchWatch = {
-  start: (text: string, totalBytes: number): Promise<Progress> =>
+  start: (text: string, totalBytes: number): Promise<ProgressLine> =>
     startProgress({ text, totalBytes }),
   yieldToEventLoop,
 }

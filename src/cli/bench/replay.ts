@@ -9,14 +9,20 @@ import { inputError, Inputs } from '../../sources/locate/inputs.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 
 /** The flags that describe generated records. */
-const OF_GENERATED_RECORDS = ['record-size', 'records-per-batch', 'payload-file', 'keys', 'header']
+const GENERATED_RECORD_FLAGS = [
+  'record-size',
+  'records-per-batch',
+  'payload-file',
+  'keys',
+  'header',
+]
 
 /**
  * Throws InvalidArgumentError if a flag for generated records was typed, because the replayed log
  * decides the records and their batches.
  */
 export function refuseRecordFlags(isTyped: (name: string) => boolean): void {
-  const name = OF_GENERATED_RECORDS.find(isTyped)
+  const name = GENERATED_RECORD_FLAGS.find(isTyped)
   if (name !== undefined)
     throw new InvalidArgumentError(
       `--${name} cannot be given with a log, whose records and batches are replayed as they are`,

@@ -5,14 +5,14 @@ import type { CompletedCommand } from './fish.ts'
  * choice. Where the script has no suggestion, bash completes file names.
  */
 export function bashCompletion(bin: string, commands: readonly CompletedCommand[]): string {
-  const shown = commands
+  const visible = commands
     .filter(({ hidden }) => hidden !== true)
     .sort((a, b) => (a.id < b.id ? -1 : 1))
-  const paths = new Set(shown.flatMap(({ id }) => prefixesOf(id)))
+  const paths = new Set(visible.flatMap(({ id }) => prefixesOf(id)))
   const known = [...paths].filter((path) => path !== '').map((path) => quote(pathOf(path)))
   const cases = [...paths].map((path) => {
-    const names = new Set(shown.flatMap(({ id }) => nextWord(id, path)))
-    const flags = shown.find(({ id }) => id === path)?.flags ?? {}
+    const names = new Set(visible.flatMap(({ id }) => nextWord(id, path)))
+    const flags = visible.find(({ id }) => id === path)?.flags ?? {}
     const spelled = Object.values(flags).flatMap((flag) =>
       flag.hidden === true
         ? []
@@ -20,7 +20,7 @@ export function bashCompletion(bin: string, commands: readonly CompletedCommand[
     )
     return `    ${quote(pathOf(path))}) names=${quote([...names].join(' '))} flags=${quote(spelled.join(' '))} ;;`
   })
-  const values = shown.flatMap(({ id, flags }) =>
+  const values = visible.flatMap(({ id, flags }) =>
     Object.values(flags).flatMap(({ name, char, options }) =>
       options === undefined
         ? []

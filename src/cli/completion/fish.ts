@@ -33,12 +33,12 @@ export function fishCompletion(
   commands: readonly CompletedCommand[],
   topicTexts: Readonly<Record<string, string>> = {},
 ): string {
-  const shown = commands
+  const visible = commands
     .filter(({ hidden }) => hidden !== true)
     .sort((a, b) => (a.id < b.id ? -1 : 1))
-  const topics = new Set(shown.flatMap(({ id }) => (id.includes(':') ? [topicOf(id)] : [])))
+  const topics = new Set(visible.flatMap(({ id }) => (id.includes(':') ? [topicOf(id)] : [])))
   const lines = [helpers(bin)]
-  for (const command of shown) {
+  for (const command of visible) {
     const words = command.id.split(':')
     const parents = words.slice(0, -1)
     const exact = words.length === 1 && topics.has(command.id)
@@ -54,7 +54,7 @@ export function fishCompletion(
     }
   }
   for (const topic of topics) {
-    if (shown.some(({ id }) => id === topic)) continue
+    if (visible.some(({ id }) => id === topic)) continue
     lines.push(
       `complete -c ${bin} -n ${quote(`__${bin}_at --exact`)} -f -a ${quote(topic)} -d ${quote(topicTexts[topic] ?? '')}`,
     )

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { Destination } from '../../operations/append/destination.ts'
-import type { FolderAppendOptions } from '../../operations/append/folder.ts'
+import type { PartitionAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import {
   destinationOf,
-  freelyNamed,
+  classifyFreelyNamed,
   isPartitionName,
   refuseTopicInLog,
 } from '../../sources/locate/destination.ts'
@@ -32,14 +32,14 @@ import {
 import { parseConfig, parseOffset } from './parse.ts'
 
 /** Kafka's names for the codecs. */
-export const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+export const COMPRESSION_CHOICES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
 /** The flags that say how records become batches. A command spreads them into its `flags`. */
 export const batchFlags = {
   compression: Flags.option({
     summary: 'Compress batches with this codec.',
     helpGroup: 'BATCHES',
-    options: COMPRESSION_TYPES,
+    options: COMPRESSION_CHOICES,
     default: 'none' as const,
   })(),
   'batch-size': sizeFlag({
@@ -242,7 +242,7 @@ export const appendFlags = {
 }
 
 interface WriteFlags {
-  readonly compression: (typeof COMPRESSION_TYPES)[number]
+  readonly compression: (typeof COMPRESSION_CHOICES)[number]
   readonly 'batch-size'?: number | undefined
   readonly fsync: 'never' | 'batch' | 'end'
   readonly config?: readonly string[] | undefined
@@ -281,10 +281,10 @@ export interface AppendFlags extends WriteFlags {
  * share.
  * @param command the command's name, which the backup of a damaged log records
  */
-export function folderOptionsOf(
+export function dirOptionsOf(
   command: string,
   flags: WriteFlags,
-): Omit<FolderAppendOptions, 'onNote'> {
+): Omit<PartitionAppendOptions, 'onNote'> {
   return {
     command,
     config: parseConfig(flags.config ?? []),
@@ -303,10 +303,10 @@ export function folderOptionsOf(
  * Returns the options with which `append` writes to a directory, including the leader epoch and the
  * producer.
  */
-export function appendOptionsOf(flags: AppendFlags): Omit<FolderAppendOptions, 'onNote'> {
+export function appendOptionsOf(flags: AppendFlags): Omit<PartitionAppendOptions, 'onNote'> {
   const { 'producer-id': id, commit, abort } = flags
   return {
-    ...folderOptionsOf('append', flags),
+    ...dirOptionsOf('append', flags),
     topicId: flags['topic-id'],
     maxDecompressedBytes: flags['max-decompressed-bytes'],
     leaderEpoch: flags['leader-epoch'],
@@ -330,7 +330,7 @@ export function headersOf(flags: Pick<AppendFlags, 'header'>): ReturnType<typeof
 }
 
 /** The flags that control how records are made, which are refused with `--input batches`. */
-const OF_RECORDS = [
+const RECORD_FLAGS = [
   'key',
   'empty-as-null',
   'null-marker',
@@ -347,7 +347,7 @@ const OF_RECORDS = [
 
 /** Throws InvalidArgumentError for flags that do not go together. */
 export function checkAppendFlags(
-  flags: AppendFlags & Partial<Record<(typeof OF_RECORDS)[number], unknown>>,
+  flags: AppendFlags & Partial<Record<(typeof RECORD_FLAGS)[number], unknown>>,
 ): void {
   const { input = 'lines' } = flags
   const only = (name: keyof AppendFlags, needed: string): void => {
@@ -362,7 +362,7 @@ export function checkAppendFlags(
     if (flags.as !== undefined) only('as', 'batches')
     return
   }
-  const given = OF_RECORDS.find((name) => flags[name] !== undefined)
+  const given = RECORD_FLAGS.find((name) => flags[name] !== undefined)
   const wrong = given ?? (flags.compression === 'none' ? undefined : 'compression')
   if (wrong !== undefined) {
     throw new InvalidArgumentError(`--${wrong} cannot change batches that are already encoded`)
@@ -387,7 +387,7 @@ export type AppendTarget = Destination & { readonly paths: readonly string[] }
 export function appendTargetOf(
   args: readonly string[],
   flags: Parameters<typeof clusterTargetOf>[0] & { readonly 'follow-links': boolean },
-  options: { readonly acceptsRoot: boolean },
+  options: { readonly acceptsLogDir: boolean },
 ): AppendTarget {
   const cluster = clusterTargetOf(flags)
   const [dir = '', ...paths] = args
@@ -398,11 +398,11 @@ export function appendTargetOf(
   if (cluster !== undefined) return { kind: 'cluster', cluster, paths: args }
   const { topic, partition, 'follow-links': followLinks } = flags
   if (topic !== undefined) refuseTopicInLog(dir, topic)
-  const isRoot =
+  const isLogDir =
     topic === undefined
-      ? options.acceptsRoot && !isPartitionName(dir) && freelyNamed(dir) !== 'log'
+      ? options.acceptsLogDir && !isPartitionName(dir) && classifyFreelyNamed(dir) !== 'log'
       : partition === undefined
-  if (isRoot) return { kind: 'root', root: dir, topic, paths }
+  if (isLogDir) return { kind: 'root', logDir: dir, topic, paths }
   const path = topic === undefined ? dir : join(dir, `${topic}-${partition}`)
   if (topic !== undefined && !isPartitionName(path))
     throw new InvalidArgumentError(`"${topic}-${partition}" is not the name of a partition`)
@@ -410,7 +410,7 @@ export function appendTargetOf(
 }
 
 /** The flags that apply only to a directory, and are refused for a cluster. */
-const OF_FOLDERS = [
+const DIR_FLAGS = [
   'leader-epoch',
   'allow-lower-epoch',
   'producer-id',
@@ -423,11 +423,11 @@ const OF_FOLDERS = [
 /**
  * Throws InvalidArgumentError if a flag that applies only to a directory was given for a cluster.
  */
-export function refuseFolderFlags(flags: Partial<AppendFlags>): void {
+export function refuseDirFlags(flags: Partial<AppendFlags>): void {
   const given =
     flags.fsync !== 'end'
       ? 'fsync'
-      : OF_FOLDERS.find((name) => flags[name] !== undefined && flags[name] !== false)
+      : DIR_FLAGS.find((name) => flags[name] !== undefined && flags[name] !== false)
   if (given !== undefined) {
     throw new InvalidArgumentError(`--${given} is for directories, not for a cluster`)
   }

@@ -22,7 +22,7 @@ type AddressFlag = 'bootstrap-server' | 'bootstrap-controller'
 /**
  * Returns the oclif options that allow a flag only together with one of the given address flags.
  */
-const beside = (addresses: readonly AddressFlag[]) =>
+const requiringAddress = (addresses: readonly AddressFlag[]) =>
   addresses.length === 1
     ? { dependsOn: [...addresses] }
     : { relationships: [{ type: 'some' as const, flags: [...addresses] }] }
@@ -36,7 +36,7 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
     summary: 'Connect with TLS and trust the CA certificates in FILE (PEM).',
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
-    ...beside(addresses),
+    ...requiringAddress(addresses),
   }),
   'sasl-user': Flags.string({
     summary: 'Authenticate as this SASL user.',
@@ -68,12 +68,12 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
     summary: 'Connect with the configs in this client.properties or kcat.conf.',
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
-    ...beside(addresses),
+    ...requiringAddress(addresses),
   }),
   tls: Flags.boolean({
     summary: "Connect with TLS and trust the system's CAs.",
     helpGroup: 'CLUSTER',
-    ...beside(addresses),
+    ...requiringAddress(addresses),
   }),
   ...loginFlagsFor(...addresses),
   'retry-timeout': Flags.integer({
@@ -82,7 +82,7 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
     helpGroup: 'CLUSTER',
     min: 0,
     max: MAX_RETRY_SECONDS,
-    ...beside(addresses),
+    ...requiringAddress(addresses),
   }),
 })
 
@@ -188,7 +188,7 @@ interface Login {
  * The CA certificates and the SASL login that the flags give. Each is undefined if its flag is
  * absent.
  */
-export interface Credentials {
+export interface FlagCredentials {
   readonly tlsCa: Buffer | undefined
   readonly sasl: Login | undefined
 }
@@ -197,7 +197,7 @@ export interface Credentials {
  * The address of a cluster and the way to connect to it, as the flags give them. `propertiesFile`
  * is the file of `--command-config`, which has not been read yet.
  */
-export interface Connection extends Pick<Credentials, 'tlsCa'> {
+export interface ClusterConnectionOptions extends Pick<FlagCredentials, 'tlsCa'> {
   readonly bootstrap: string
   readonly propertiesFile: string | undefined
   readonly tls: boolean | undefined
@@ -217,7 +217,7 @@ export interface Connection extends Pick<Credentials, 'tlsCa'> {
  * A topic of a running cluster, and the connection to it. `partition` is undefined if all
  * partitions are meant.
  */
-export interface ClusterTarget extends Connection {
+export interface ClusterTarget extends ClusterConnectionOptions {
   readonly topic: string
   readonly partition: number | undefined
 }
@@ -243,7 +243,7 @@ interface GivenIsolation {
  */
 export async function consumerOf(
   flags: Omit<ClusterFlags, 'topic' | 'partition'> & GivenIsolation,
-): Promise<{ readonly target: Connection | undefined } & GivenIsolation> {
+): Promise<{ readonly target: ClusterConnectionOptions | undefined } & GivenIsolation> {
   const { 'bootstrap-server': bootstrap } = flags
   const named = bootstrap === undefined ? undefined : connectionOf(bootstrap, flags)
   if (named === undefined || flags.isolation !== undefined) {
@@ -261,7 +261,7 @@ export async function consumerOf(
 export function connectionInsteadOf(
   paths: readonly unknown[],
   flags: Omit<ClusterFlags, 'topic' | 'partition'>,
-): Connection | undefined {
+): ClusterConnectionOptions | undefined {
   const { 'bootstrap-server': bootstrap } = flags
   if ((paths.length === 0) === (bootstrap === undefined)) {
     throw new InvalidArgumentError('give either a directory or --bootstrap-server')
@@ -278,7 +278,7 @@ export function connectionOf(
   bootstrap: string,
   flags: ConnectionFlags,
   flag: AddressFlag | 'from-bootstrap-server' = 'bootstrap-server',
-): Connection {
+): ClusterConnectionOptions {
   const addresses = commaList(bootstrap).map(withoutListener)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
@@ -299,7 +299,7 @@ export function connectionOf(
   }
 }
 
-export function credentialsOf(flags: LoginFlags): Credentials {
+export function credentialsOf(flags: LoginFlags): FlagCredentials {
   const { 'tls-ca': ca, 'sasl-user': user, 'sasl-password-file': file } = flags
   return {
     tlsCa: ca === undefined ? undefined : authoritiesIn(ca),
@@ -328,12 +328,12 @@ function authoritiesIn(file: string): Buffer {
  * @throws InvalidArgumentError if the protocol needs a CA or a login that was not given
  */
 export function controllerCredentialsOf(
-  { tlsCa, sasl }: Credentials,
+  { tlsCa, sasl }: FlagCredentials,
   flags: {
     readonly 'controller-protocol'?: (typeof PROTOCOLS)[number] | undefined
     readonly 'controller-mechanism'?: Mechanism | undefined
   },
-): Credentials {
+): FlagCredentials {
   const { 'controller-protocol': protocol, 'controller-mechanism': mechanism } = flags
   const login = sasl && { ...sasl, mechanism: mechanism ?? sasl.mechanism }
   if (protocol === undefined) return { tlsCa, sasl: login }
@@ -355,7 +355,7 @@ export function controllerCredentialsOf(
  * both.
  * @param paths the number of paths
  */
-export function needOneTarget(paths: number, cluster: Connection | undefined): void {
+export function needOneTarget(paths: number, cluster: ClusterConnectionOptions | undefined): void {
   if (paths === 0 && cluster === undefined) {
     throw new InvalidArgumentError(
       'give the directory of a partition, or --bootstrap-server and --topic',

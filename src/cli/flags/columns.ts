@@ -83,7 +83,7 @@ function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boo
  *
  * Throws InvalidArgumentError for a flag that belongs to another format.
  */
-export function columnsOf(
+export function columnOptionsOf(
   flags: ColumnFlags,
   format: ExportFormat,
 ): {

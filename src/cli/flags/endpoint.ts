@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 
 /** The destination to which `kafkats stream --to` sends the raw bytes of a log. */
-export type Endpoint =
+export type StreamEndpoint =
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
   | { readonly kind: 'unix'; readonly path: string }
   | { readonly kind: 'stdout' }
@@ -13,7 +13,7 @@ const TCP =
  * Parses `tcp://HOST:PORT`, `tcp://[::1]:9000`, `unix:PATH`, or `-` for stdout. Throws
  * InvalidArgumentError for any other text.
  */
-export function parseEndpoint(text: string): Endpoint {
+export function parseEndpoint(text: string): StreamEndpoint {
   if (text === '-') return { kind: 'stdout' }
   if (text.startsWith('unix:') && text.length > 5) return { kind: 'unix', path: text.slice(5) }
   const { ipv6, host = ipv6, port } = TCP.exec(text)?.groups ?? {}

@@ -2,9 +2,9 @@
  * The everyday flags of a command that has no entry in `EVERYDAY_FLAGS`. The command need not have
  * all of them.
  */
-const USUAL = 'topic partition verbose json'
+const DEFAULT_EVERYDAY_FLAGS = 'topic partition verbose json'
 
-const OF_BENCHES = 'size record-size records-per-batch compression rounds dir json'
+const BENCH_FLAGS = 'size record-size records-per-batch compression rounds dir json'
 
 /**
  * The everyday flags of each command, which are those that most users need. The key is the
@@ -17,11 +17,11 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
     'key value key-separator empty-as-null header input compression leader-epoch config topic',
   assign: 'members topic assignor protocol then json',
   bench: 'compare json',
-  'bench:open': `state segment-size ${OF_BENCHES}`,
-  'bench:read': OF_BENCHES,
-  'bench:stream': `method to ${OF_BENCHES}`,
-  'bench:verify': OF_BENCHES,
-  'bench:write': `records payload-file throughput partitions from fsync ${OF_BENCHES}`,
+  'bench:open': `state segment-size ${BENCH_FLAGS}`,
+  'bench:read': BENCH_FLAGS,
+  'bench:stream': `method to ${BENCH_FLAGS}`,
+  'bench:verify': BENCH_FLAGS,
+  'bench:write': `records payload-file throughput partitions from fsync ${BENCH_FLAGS}`,
   compact: 'config dry-run yes json',
   copy: 'compression topic from-topic partitions where throughput dry-run bootstrap-server json',
   diff: 'cluster topic partition json',
@@ -59,7 +59,7 @@ export function everydayFlags({
   readonly flags: object
 }): string[] {
   // oclif's help passes ids with a blank in place of the colon.
-  return (EVERYDAY_FLAGS[id.replaceAll(' ', ':')] ?? USUAL)
+  return (EVERYDAY_FLAGS[id.replaceAll(' ', ':')] ?? DEFAULT_EVERYDAY_FLAGS)
     .split(' ')
     .filter((name) => name in flags)
 }

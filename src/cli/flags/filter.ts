@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
-import { decodeText } from '../../formats/encoding.ts'
+import { decodeEncodedText } from '../../formats/encoding.ts'
 import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
-import { isWanted, RecordFilter, type Wanted, wantedText } from '../../sources/read/filter.ts'
+import { isWanted, RecordFilter, type WantedBytes, wantedText } from '../../sources/read/filter.ts'
 import { parsePattern } from '../../sources/read/pattern.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
@@ -92,14 +92,16 @@ interface FilterFlags extends DecoderFlags {
  * given. Throws InvalidArgumentError for an invalid value.
  * @param encodings the encodings in which the texts of `--key` and `--header` are written
  */
-export function filterOf(
+export function recordFilterOf(
   flags: FilterFlags,
   encodings: { readonly key: Encoding; readonly value: Encoding },
 ): RecordFilter | undefined {
   const { key, header = [], where = [], tombstones, transactional } = flags
   const matching = { ignoreCase: flags['ignore-case'] }
-  const wanted = (text: string, encoding: Encoding, what: string): Wanted =>
-    encoding === 'utf8' ? wantedText(text, matching.ignoreCase) : decodeText(text, encoding, what)
+  const wanted = (text: string, encoding: Encoding, what: string): WantedBytes =>
+    encoding === 'utf8'
+      ? wantedText(text, matching.ignoreCase)
+      : decodeEncodedText(text, encoding, what)
   const [keyPattern, valuePattern] = [flags['key-regex'], flags['value-regex']].map((text) =>
     text === undefined ? undefined : parsePattern(text, matching),
   )

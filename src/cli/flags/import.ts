@@ -6,7 +6,7 @@ import { IMPORT_FORMATS } from '../../formats/input/format-names.ts'
 import type { ImportOptions } from '../../formats/input/import.ts'
 import type { PartitionChoice } from '../../formats/input/partitions.ts'
 import { TIME_UNITS } from '../../formats/input/timestamp.ts'
-import { freelyNamed } from '../../sources/locate/destination.ts'
+import { classifyFreelyNamed } from '../../sources/locate/destination.ts'
 import { commaList } from '../../base/text/comma-list.ts'
 import type { Destination } from '../../operations/append/destination.ts'
 import { charsetFlag } from './append.ts'
@@ -143,7 +143,7 @@ export function importOptionsOf(
  */
 export function newLogOf(target: Destination): string | undefined {
   if (target.kind !== 'root' || target.topic !== undefined) return undefined
-  return freelyNamed(target.root) === undefined ? undefined : target.root
+  return classifyFreelyNamed(target.logDir) === undefined ? undefined : target.logDir
 }
 
 /**

@@ -170,17 +170,17 @@ export function parseConfig(texts: readonly string[]): Record<string, string> {
   )
 }
 
-const FIRST_TOPIC = /^([^:]+)(?::(\d+))?$/
+const INITIAL_TOPIC = /^([^:]+)(?::(\d+))?$/
 
 /**
  * Parses a topic that `serve --topic` creates at the start: `orders:3`, or `orders`, for which
  * `partitions` is undefined and the broker's default applies.
  */
-export function parseFirstTopic(text: string): {
+export function parseInitialTopic(text: string): {
   readonly name: string
   readonly partitions: number | undefined
 } {
-  const [, name, partitions] = FIRST_TOPIC.exec(text) ?? []
+  const [, name, partitions] = INITIAL_TOPIC.exec(text) ?? []
   if (name === undefined || Number(partitions) === 0) {
     throw new InvalidArgumentError(`"${text}" is not a topic: give NAME or NAME:PARTITIONS`)
   }

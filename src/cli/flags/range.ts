@@ -112,7 +112,7 @@ export const batchRangeFlags: Pick<
  * Returns the range that the flags select. The limits `--max-records` and `--max-messages` are not
  * part of it.
  */
-export function selectionOf(flags: {
+export function rangeSelectionOf(flags: {
   readonly offset?: bigint | 'earliest' | 'latest' | undefined
   readonly timestamp?: bigint | undefined
   readonly last?: number | undefined
@@ -139,7 +139,7 @@ export function selectionOf(flags: {
  * a range is excluded, so it is empty if it ends at or before its start.
  */
 export function emptyRangeNote(
-  flags: Pick<Parameters<typeof selectionOf>[0], keyof typeof batchRangeFlags>,
+  flags: Pick<Parameters<typeof rangeSelectionOf>[0], keyof typeof batchRangeFlags>,
 ): string | undefined {
   const { offset, timestamp } = flags
   const ends = [
@@ -158,7 +158,7 @@ export function emptyRangeNote(
  * which a progress line needs.
  */
 export function isWholeRange(
-  flags: Parameters<typeof selectionOf>[0] &
+  flags: Parameters<typeof rangeSelectionOf>[0] &
     Readonly<Partial<Record<'max-records' | 'max-messages', number | undefined>>>,
 ): boolean {
   const { offset, timestamp, last } = flags

@@ -13,7 +13,7 @@ import { offsetFlag, timeFlag } from './common.ts'
 import { parseOffset } from './parse.ts'
 import { repairFlags } from './repair.ts'
 
-const OF_RESET = { helpGroup: 'RESET', dependsOn: ['reset-offsets'] }
+const RESET_OPTIONS = { helpGroup: 'RESET', dependsOn: ['reset-offsets'] }
 
 /** The options of `kafka-consumer-groups.sh --reset-offsets`, under the same names. */
 export const resetFlags = {
@@ -37,48 +37,48 @@ export const resetFlags = {
   'all-topics': Flags.boolean({
     summary: 'Reset every partition for which the group, or the file, has an offset.',
     exclusive: ['topic'],
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
-  'to-earliest': Flags.boolean({ summary: 'Go to the log start.', ...OF_RESET }),
-  'to-latest': Flags.boolean({ summary: 'Go to the end of the log.', ...OF_RESET }),
-  'to-offset': offsetFlag({ summary: 'Go to offset N.', ...OF_RESET }),
+  'to-earliest': Flags.boolean({ summary: 'Go to the log start.', ...RESET_OPTIONS }),
+  'to-latest': Flags.boolean({ summary: 'Go to the end of the log.', ...RESET_OPTIONS }),
+  'to-offset': offsetFlag({ summary: 'Go to offset N.', ...RESET_OPTIONS }),
   'to-datetime': timeFlag({
     summary: 'Go to the first record at or after TIME, which is in UTC unless it has a zone.',
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
   'by-duration': Flags.custom<bigint>({
     summary: 'Go to the first record of the last DURATION, such as PT30M or P1DT12H.',
     helpValue: 'DURATION',
     noCacheDefault: true,
     parse: (text) => Promise.resolve(parseDurationMs(text)),
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   })(),
   'to-current': Flags.boolean({
     summary: 'Stay at the committed offset; without one, go to the end of the log.',
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
   'shift-by': Flags.custom<bigint>({
     summary: 'Go N offsets forward, or back if N is negative.',
     helpValue: 'N',
     noCacheDefault: true,
     parse: (text) => Promise.resolve(parseShift(text)),
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   })(),
   'from-file': Flags.string({
     summary: 'Go to the offsets in a CSV file, as --export prints it.',
     helpValue: 'FILE',
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
   export: Flags.boolean({
     summary: 'Print the plan as CSV.',
     exclusive: ['json'],
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
-  execute: Flags.boolean({ summary: 'Write the planned offsets.', ...OF_RESET }),
+  execute: Flags.boolean({ summary: 'Write the planned offsets.', ...RESET_OPTIONS }),
   'dry-run': Flags.boolean({
     summary: 'Only print the plan, as without --execute.',
     exclusive: ['execute'],
-    ...OF_RESET,
+    ...RESET_OPTIONS,
   }),
   'broker-is-stopped': Flags.boolean({
     ...repairFlags['broker-is-stopped'],

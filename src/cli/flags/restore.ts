@@ -4,7 +4,7 @@
  */
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { PlanOptions } from '../../operations/cluster/restore/plan.ts'
+import type { RestorePlanOptions } from '../../operations/cluster/restore/plan.ts'
 import { connectionFlags } from './cluster.ts'
 import { throughputFlag, timeFlag } from './common.ts'
 import { parseConfig } from './parse.ts'
@@ -105,7 +105,7 @@ function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
  * Returns the options from which the restore is planned. Throws InvalidArgumentError for a
  * malformed `--rename` or `--config`.
  */
-export function planOptionsOf(flags: ClusterRestoreFlags): PlanOptions {
+export function planOptionsOf(flags: ClusterRestoreFlags): RestorePlanOptions {
   return {
     excluded: flags['exclude-topic'] ?? [],
     redelivers: flags.redeliver === true,

@@ -22,7 +22,7 @@ import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
  *    input       other files that are only read                        is refused
  *    text        data, a name or a setting                             is left to the command
  */
-export type Role =
+export type ValueRole =
   | 'directory'
   | 'output'
   | 'pattern'
@@ -46,14 +46,14 @@ export interface CommandLine {
 interface NamedValue {
   readonly name: string
   readonly value: string
-  readonly role: Role | undefined
+  readonly role: ValueRole | undefined
 }
 
 /**
  * The role of each argument and flag. `commands` is a command's id, or `*` for all, and the first
  * matching row applies. A flag needs no row if its parser refuses an empty value.
  */
-const ROLES: readonly (readonly [role: Role, commands: string, names: string])[] = [
+const ROLES: readonly (readonly [role: ValueRole, commands: string, names: string])[] = [
   ['directory', 'redact', '--output'],
   ['pattern', 'erase', '--key-regex --value-regex'],
   ['header', '*', '--drop-header'],
@@ -103,7 +103,7 @@ const REFUSALS = {
  * Returns the role of an argument or a flag of a command, or undefined if `ROLES` has none.
  * @param name the name as the help writes it, such as `DIR` or `--backup-dir`
  */
-export function findRole(command: string, name: string): Role | undefined {
+export function findRole(command: string, name: string): ValueRole | undefined {
   return ROLES.find(
     ([, commands, names]) =>
       (commands === '*' || commands === command) && names.split(' ').includes(name),
@@ -115,7 +115,7 @@ export function findRole(command: string, name: string): Role | undefined {
  * @param command.sourceCount how many of the positional arguments, counted from the first, are
  * sources
  */
-export function checkRoles(
+export function checkValueRoles(
   line: CommandLine,
   command: {
     readonly id: string

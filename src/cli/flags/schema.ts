@@ -2,7 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { RecordEncoding } from '../../formats/encode/record-encoding.ts'
-import { topicOf } from '../../formats/input/partitions.ts'
+import { sourceTopicOf } from '../../formats/input/partitions.ts'
 import type { Destination } from '../../operations/append/destination.ts'
 
 /**
@@ -126,8 +126,8 @@ function placeOf(target: Destination): Record<'topic' | 'beside', string | undef
     case 'cluster':
       return { topic: target.cluster.topic, beside: undefined }
     case 'folder':
-      return { topic: topicOf(basename(resolve(target.dir))), beside: resolve(target.dir) }
+      return { topic: sourceTopicOf(basename(resolve(target.dir))), beside: resolve(target.dir) }
     case 'root':
-      return { topic: target.topic, beside: resolve(target.root, `${target.topic ?? 'topic'}-0`) }
+      return { topic: target.topic, beside: resolve(target.logDir, `${target.topic ?? 'topic'}-0`) }
   }
 }

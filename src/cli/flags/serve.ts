@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { clusterBrokerFlags } from './cluster.ts'
 import { configFlag } from './common.ts'
 import { LOG_FORMATS } from '../log-lines.ts'
-import { parseFirstTopic } from './parse.ts'
+import { parseInitialTopic } from './parse.ts'
 import { parseHostPort, type HostPort } from '../../base/text/host-port.ts'
 
 export const DEFAULT_LISTEN = '127.0.0.1:9092'
@@ -45,7 +45,7 @@ export const serveFlags = {
     multiple: true,
     multipleNonGreedy: true,
     parse: (text) => {
-      parseFirstTopic(text)
+      parseInitialTopic(text)
       // oclif types the parser of a repeatable flag by the whole list, but calls it for each value.
       return Promise.resolve(text as unknown as string[])
     },

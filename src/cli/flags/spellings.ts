@@ -31,7 +31,7 @@ export interface Alias extends Row {
   /** The name of our flag, without dashes, if the alias always stands for the same one. */
   readonly ours?: string
   /** The form in which the help shows the alias, if its value differs from that of our flag. */
-  readonly shown?: string
+  readonly helpLabel?: string
   readonly hasValue: boolean
   /** Returns our words that replace the alias and its value. */
   readonly words: (value: string) => readonly string[]
@@ -93,7 +93,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-o --output', 'html'),
   {
     ...renamed('--port', 'listen'),
-    shown: '--port N',
+    helpLabel: '--port N',
     words: (port) => [`--listen=127.0.0.1:${port}`],
   },
   renamed('-k', 'key', 'append'),
@@ -526,7 +526,7 @@ export function aliasesOf(flag: string, command: SpelledCommand): string[] {
   return SPELLINGS.flatMap((row) => {
     const [name = ''] = row.names.split(' ')
     return 'words' in row && row.ours === flag && fits(row, name, command)
-      ? [row.shown ?? name]
+      ? [row.helpLabel ?? name]
       : []
   })
 }

@@ -47,7 +47,7 @@ export async function writeAddressFile(
   }))
   if (file.isDirect) {
     writing.catch((error: unknown) => {
-      if (!signal.aborted) lines.tell(messageOf(error), 'error')
+      if (!signal.aborted) lines.logUnlimited(messageOf(error), 'error')
     })
   } else await writing
 }

@@ -1,7 +1,7 @@
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { residentBytes } from '../../base/platform/system.ts'
 
-const LOOK_MS = 2000
+const CHECK_INTERVAL_MS = 2000
 /**
  * Memory is returned only while the process's resident size is at most this. malloc_trim does all
  * its work in one call, which would stall a larger process: 19,500 free ranges in 550 MB took 81
@@ -27,6 +27,6 @@ export function returnFreePages(trim = (): unknown => linuxCalls()?.mallocTrim()
     if (startMs < dueMs || (residentBytes() ?? Infinity) > SMALL_BYTES) return
     trim()
     dueMs = startMs + (performance.now() - startMs) / MAX_SHARE
-  }, LOOK_MS).unref()
+  }, CHECK_INTERVAL_MS).unref()
   return () => clearInterval(timer)
 }

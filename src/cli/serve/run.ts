@@ -33,7 +33,7 @@ export interface Announcement {
   readonly print: (line: string) => void
 }
 
-export interface RunOptions extends Announcement {
+export interface ServeOptions extends Announcement {
   /**
    * The address that the child command is given. The default is the address that the broker is
    * bound to.
@@ -48,7 +48,7 @@ export interface RunOptions extends Announcement {
  * Starts the metrics endpoint, if one is wanted, and announces the broker. Resolves at a signal, at
  * a failure of the broker, or at the end of the child command, whose exit status becomes ours.
  */
-export async function runServed(broker: Broker, options: RunOptions): Promise<void> {
+export async function runServed(broker: Broker, options: ServeOptions): Promise<void> {
   const { advertise: { host, port } = broker.address, metrics, lines } = options
   if (metrics !== undefined) await serveMetrics(broker, metrics, lines)
   const advertised = formatHostPort({ host, port: port === 0 ? broker.address.port : port })
@@ -69,10 +69,11 @@ export async function runAnnounced(
   const ended = new AbortController()
   const writing = { signal: ended.signal, lines }
   try {
-    if (endpoint !== undefined) lines.tell(`control endpoint on ${endpoint.url}`)
+    if (endpoint !== undefined) lines.logUnlimited(`control endpoint on ${endpoint.url}`)
     const { schemaRegistryUrl } = served
-    if (schemaRegistryUrl !== undefined) lines.tell(`schema registry on ${schemaRegistryUrl}`)
-    lines.stopWaiting()
+    if (schemaRegistryUrl !== undefined)
+      lines.logUnlimited(`schema registry on ${schemaRegistryUrl}`)
+    lines.writeInBackground()
     // Listen for signals before the announcement, so that one which follows it at once already
     // stops the broker cleanly.
     const stopped = command === undefined ? stopSignal() : undefined
@@ -89,7 +90,7 @@ export async function runAnnounced(
       ...(schemaRegistryUrl && { SCHEMA_REGISTRY_URL: schemaRegistryUrl }),
       ...(endpoint && { KAFKATS_CONTROL_URL: endpoint.url }),
     }
-    process.exitCode = await runChild(command, env, (reason) => lines.tell(reason, 'error'))
+    process.exitCode = await runChild(command, env, (reason) => lines.logUnlimited(reason, 'error'))
   } finally {
     ended.abort()
     await endpoint?.close()
@@ -104,7 +105,7 @@ export function removeAddressFiles({ readyFile, controlFile }: Announcement): vo
 async function serveMetrics(broker: Broker, wanted: HostPort, lines: LogLines): Promise<void> {
   try {
     const address = formatHostPort(await broker.serveMetrics(wanted))
-    lines.tell(`metrics on http://${address}/metrics`)
+    lines.logUnlimited(`metrics on http://${address}/metrics`)
   } catch (error) {
     throw startError(error, wanted, '--metrics')
   }

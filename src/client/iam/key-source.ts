@@ -9,7 +9,7 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { refusal } from '../refusal.ts'
 import { type AwsIdentity, type AwsKeys, identityName } from './identity.ts'
-import { checkRoles, usesDefaultProfile } from './profiles.ts'
+import { checkProfileRoles, usesDefaultProfile } from './profiles.ts'
 
 /**
  * How long before their expiration keys are renewed, because a broker rejects keys that are about
@@ -90,7 +90,7 @@ export class KeySource {
       // to the identity of the container or the machine.
       if (webRole !== undefined) return await fromTokenFile(init)()
       if (profile === undefined) return await defaultProvider(init)()
-      checkRoles(profiles, profile)
+      checkProfileRoles(profiles, profile)
       return await fromIni({ ...init, profile })()
     } catch (error) {
       const arn = profile === undefined ? webRole : profiles[profile]?.['role_arn']

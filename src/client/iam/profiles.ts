@@ -21,7 +21,7 @@ export function usesDefaultProfile(profiles: Profiles): boolean {
  * The SDK skips a role without a source, and logs in with the profile's other credentials. For a
  * role with MFA it leaves a promise unhandled, whose error can quote a secret.
  */
-export function checkRoles(profiles: Profiles, first: string): void {
+export function checkProfileRoles(profiles: Profiles, first: string): void {
   const seen = new Set<string>()
   for (
     let name: string | undefined = first;

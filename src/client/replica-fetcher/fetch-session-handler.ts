@@ -7,7 +7,7 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
  * The fields of one partition in a Fetch request. For a follower, they describe the end of its copy
  * of the log.
  */
-export interface CopyEnd {
+export interface FetchPosition {
   readonly topicId: string
   /**
    * The topic's name, which is set only for a broker that knows no topic ids. Such a fetch has one
@@ -30,7 +30,7 @@ export interface CopyEnd {
  * The response of each requested partition, in request order; undefined for a partition that the
  * leader left out.
  */
-export type Responses = readonly (PartitionData | undefined)[]
+export type PartitionResponses = readonly (PartitionData | undefined)[]
 
 /** One fetch of a session. */
 export interface SessionFetch {
@@ -40,18 +40,18 @@ export interface SessionFetch {
    * The partitions that the request has to name, because they are new to the session or have
    * changed.
    */
-  readonly named: readonly CopyEnd[]
+  readonly named: readonly FetchPosition[]
   readonly forgotten: readonly ForgottenTopic[]
   /**
    * Takes the response, and fills in the unchanged partitions that a fetch without a session would
    * have returned. Unless this is called, the next fetch is a full one.
    */
-  readonly conclude: (sessionId: number, responses: Responses) => Responses
+  readonly conclude: (sessionId: number, responses: PartitionResponses) => PartitionResponses
 }
 
 /** A partition as the leader's session has it. */
 interface Cached {
-  end: CopyEnd
+  end: FetchPosition
   /** The session epoch of the last fetch that included the partition. */
   epoch: number
   /** The response to assume if the leader leaves the partition out. */
@@ -74,13 +74,13 @@ export class FetchSessionHandler {
   /** The partitions of the session, keyed by topic id and then by partition number. */
   readonly #cached = new Map<string, Map<number, Cached>>()
 
-  next(copies: readonly CopyEnd[]): SessionFetch {
+  next(copies: readonly FetchPosition[]): SessionFetch {
     const epoch = this.#epoch
     // Unless `conclude` is called, the next fetch is a full one. It keeps the session id, which closes the old
     // session.
     this.#epoch = INITIAL_EPOCH
     if (epoch === INITIAL_EPOCH) this.#cached.clear()
-    const named: CopyEnd[] = []
+    const named: FetchPosition[] = []
     const wanted = copies.map((end) => {
       let ofTopic = this.#cached.get(end.topicId)
       if (ofTopic === undefined)
@@ -104,7 +104,7 @@ export class FetchSessionHandler {
         this.#epoch = (epoch % MAX_INT32) + 1
         return wanted.map((cached, place) => {
           const response = responses[place]
-          if (response !== undefined) cached.unchanged = withoutNews(response)
+          if (response !== undefined) cached.unchanged = asUnchanged(response)
           return response ?? cached.unchanged
         })
       },
@@ -125,7 +125,7 @@ export class FetchSessionHandler {
   }
 }
 
-function isSame(one: CopyEnd, other: CopyEnd): boolean {
+function isSame(one: FetchPosition, other: FetchPosition): boolean {
   return (
     one.fetchOffset === other.fetchOffset &&
     one.leaderEpoch === other.leaderEpoch &&
@@ -138,7 +138,7 @@ function isSame(one: CopyEnd, other: CopyEnd): boolean {
  * Returns the response that stands for "no change since this one". Returns undefined after an
  * error, because the leader reports the end of an error explicitly.
  */
-function withoutNews(response: PartitionData): PartitionData | undefined {
+function asUnchanged(response: PartitionData): PartitionData | undefined {
   const { partitionIndex, errorCode, highWatermark, logStartOffset = -1n } = response
   if (errorCode !== ERROR_CODES.NONE) return undefined
   return { partitionIndex, errorCode, highWatermark, logStartOffset, records: null }

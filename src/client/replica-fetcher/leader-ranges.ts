@@ -8,13 +8,13 @@ import { refusal } from '../refusal.ts'
 import { EARLIEST, LATEST } from '../list-offsets.ts'
 import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 
-type Asked = Pick<PartitionCopy, 'name' | 'topic' | 'partition' | 'leaderEpoch'>
+type RequestedPartition = Pick<PartitionCopy, 'name' | 'topic' | 'partition' | 'leaderEpoch'>
 
 /**
  * Returns the leader's offset range for one of the requested partitions.
  * @throws BrokerRefusedError if the leader has returned none for this partition
  */
-export type RangeOf = (copy: Asked) => LeaderRange
+export type RangeOf = (copy: RequestedPartition) => LeaderRange
 
 /**
  * Asks a leader where the logs of some partitions begin and end, with two ListOffsets requests for
@@ -25,10 +25,10 @@ export type RangeOf = (copy: Asked) => LeaderRange
 export async function leaderRanges(
   cluster: Brokers,
   leader: number,
-  copies: readonly Asked[],
+  copies: readonly RequestedPartition[],
   replicaId = -1,
 ): Promise<RangeOf> {
-  const list = async (timestamp: bigint): Promise<(copy: Asked) => bigint> => {
+  const list = async (timestamp: bigint): Promise<(copy: RequestedPartition) => bigint> => {
     const found =
       copies.length === 0
         ? undefined
@@ -49,7 +49,7 @@ export async function leaderRanges(
 async function listOffsets(
   cluster: Brokers,
   leader: number,
-  copies: readonly Asked[],
+  copies: readonly RequestedPartition[],
   { timestamp, replicaId }: { readonly timestamp: bigint; readonly replicaId: number },
 ): Promise<ReadonlyMap<string, ListOffsetsPartitionResponse>> {
   const byTopic = new Map<string, ListOffsetsPartition[]>()

@@ -9,7 +9,7 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import { followerTruncation, type Log } from '../../storage/index.ts'
-import type { CopyEnd } from './fetch-session-handler.ts'
+import type { FetchPosition } from './fetch-session-handler.ts'
 import { divergingEpochOf } from './replica-fetch.ts'
 
 /** The offset range of the leader's log. */
@@ -19,7 +19,7 @@ export interface LeaderRange {
   readonly endOffset: bigint
 }
 
-export interface CopyOptions {
+export interface PartitionCopyOptions {
   readonly topic: string
   readonly partition: number
   readonly topicId: string
@@ -62,7 +62,7 @@ export class PartitionCopy {
   readonly log: Log
   readonly #endsAtSync: boolean
   readonly #rollsAtLogEnd: boolean
-  readonly #prepareTruncation: CopyOptions['prepareTruncation']
+  readonly #prepareTruncation: PartitionCopyOptions['prepareTruncation']
   readonly #beforeTruncation: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
   /** The broker id of the leader, or −1 while there is none. */
@@ -71,7 +71,7 @@ export class PartitionCopy {
   /** The leader's high watermark, once it is known. */
   highWatermark: bigint | undefined
 
-  constructor(options: CopyOptions) {
+  constructor(options: PartitionCopyOptions) {
     this.topic = options.topic
     this.partition = options.partition
     this.topicId = options.topicId
@@ -84,7 +84,7 @@ export class PartitionCopy {
     this.#onMissed = options.onMissed ?? (() => undefined)
   }
 
-  get end(): CopyEnd {
+  get end(): FetchPosition {
     const { topicId, partition, leaderEpoch, log } = this
     const lastFetchedEpoch = log.leaderEpochs.latestEpoch ?? -1
     const { logEndOffset: fetchOffset, logStartOffset } = log
@@ -95,7 +95,7 @@ export class PartitionCopy {
    * Whether the copy is up to date with a response, so that {@link applyResponse} would change
    * nothing.
    */
-  isUpTo(data: PartitionData): boolean {
+  isUpToDateWith(data: PartitionData): boolean {
     const { errorCode, records, highWatermark, logStartOffset = -1n } = data
     return (
       errorCode === ERROR_CODES.NONE &&
@@ -131,7 +131,7 @@ export class PartitionCopy {
    * @returns how many bytes were appended
    * @throws CorruptBatchError for records that are damaged at the leader
    */
-  take(data: PartitionData): number {
+  applyResponse(data: PartitionData): number {
     const { log } = this
     const { records, highWatermark, logStartOffset = -1n } = data
     const diverging = divergingEpochOf(data)

@@ -5,7 +5,11 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'
 import { FETCH, FETCH_BY_ID } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
-import type { Responses, CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
+import type {
+  PartitionResponses,
+  FetchPosition,
+  FetchSessionHandler,
+} from './fetch-session-handler.ts'
 
 /** A broker that fetches as a follower, and so also gets the records above the high watermark. */
 export interface ReplicaIdentity {
@@ -41,11 +45,11 @@ const CONSUMER: ReplicaIdentity = { replicaId: -1, replicaEpoch: -1n }
 export async function fetchCopies(
   cluster: Brokers,
   leader: number,
-  copies: readonly CopyEnd[],
+  copies: readonly FetchPosition[],
   limits: FetchLimits,
   replica: ReplicaIdentity = CONSUMER,
   session?: FetchSessionHandler,
-): Promise<Responses> {
+): Promise<PartitionResponses> {
   const isByName = copies[0]?.topicName !== undefined
   const fetch = session?.next(copies)
   const response = await cluster.send(leader, isByName ? FETCH : FETCH_BY_ID, {
@@ -91,7 +95,7 @@ export async function fetchCopies(
  * neighbouring partitions share a topic entry, as in Kafka. If that could exceed
  * {@link MAX_ELEMENTS}, the first partitions, which have waited longest, are grouped by topic.
  */
-function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[] {
+function topicsOf(copies: readonly FetchPosition[], limits: FetchLimits): FetchTopic[] {
   // Before Kafka 2.8 all topics have the zero id.
   const keys = copies.map(({ topicName, topicId }) => topicName ?? topicId)
   const spare = MAX_ELEMENTS - copies.length - new Set(keys).size

@@ -1,15 +1,19 @@
 import { performance } from '../../base/platform/timers.ts'
 import type { Pause } from '../node-connection.ts'
 import type { Brokers } from '../cluster.ts'
-import { isOfCluster, noRecordsReturned, refusal } from '../refusal.ts'
+import { isClusterError, noRecordsReturned, refusal } from '../refusal.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
-import { isOfOneLog } from '../../base/machine-failure.ts'
+import { isLocalToLog } from '../../base/machine-failure.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { TruncationQueue, SHORT_TRUNCATION_MS } from './truncation-queue.ts'
-import { type Responses, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
+import {
+  type PartitionResponses,
+  type FetchPosition,
+  FetchSessionHandler,
+} from './fetch-session-handler.ts'
 import { leaderRanges, type RangeOf } from './leader-ranges.ts'
 import type { PartitionCopy } from './partition-copy.ts'
 import { divergingEpochOf, fetchCopies, type ReplicaIdentity } from './replica-fetch.ts'
@@ -49,7 +53,7 @@ const RETRIABLE: readonly ErrorName[] = [
 ]
 
 /** A partition that is being copied. */
-interface Followed {
+interface FollowedPartition {
   readonly copy: PartitionCopy
   /** Whether this partition is copied before the others. It applies only with the option `once`. */
   readonly isFirst: boolean
@@ -118,7 +122,7 @@ export class ReplicaFetcher {
   readonly #options: ReplicaFetcherOptions
   readonly #timing: FetchTiming
   readonly #firstRetryMs: number
-  readonly #followed = new Map<string, Followed>()
+  readonly #followed = new Map<string, FollowedPartition>()
   /** The fetch loop of each leader. */
   readonly #loops = new Map<number, Promise<void>>()
   readonly #changed = new Condition()
@@ -193,7 +197,7 @@ export class ReplicaFetcher {
     const found = new Map<string, KafkatsError>()
     for (const { copy, failingSince, problem } of this.#followed.values()) {
       if (problem === undefined || failingSince === undefined) continue
-      if (failingSince <= before || !isPassing(problem)) found.set(copy.name, problem)
+      if (failingSince <= before || !isRetriableFetchError(problem)) found.set(copy.name, problem)
     }
     return found
   }
@@ -241,7 +245,7 @@ export class ReplicaFetcher {
         await this.#changed.wait(this.#firstRetryMs)
         continue
       }
-      const bytes = await this.#round(leader, due, maxWaitMs, session)
+      const bytes = await this.#fetchOnce(leader, due, maxWaitMs, session)
       // With `once`, the next fetch does not wait for new records as long as the last one brought some.
       maxWaitMs = this.#options.once && bytes > 0 ? 0 : this.#timing.maxWaitMs
       await this.#keepRate(bytes)
@@ -249,7 +253,7 @@ export class ReplicaFetcher {
   }
 
   /** The partitions for the next fetch. */
-  #dueOf(led: readonly Followed[]): Followed[] {
+  #dueOf(led: readonly FollowedPartition[]): FollowedPartition[] {
     const now = performance.now()
     const hasFirst = [...this.#followed.values()].some(({ isFirst, isDone }) => isFirst && !isDone)
     return led.filter(
@@ -261,9 +265,9 @@ export class ReplicaFetcher {
     )
   }
 
-  async #round(
+  async #fetchOnce(
     leader: number,
-    due: readonly Followed[],
+    due: readonly FollowedPartition[],
     maxWaitMs: number,
     session: FetchSessionHandler | undefined,
   ): Promise<number> {
@@ -276,13 +280,13 @@ export class ReplicaFetcher {
       maxBytes,
       partitionMaxBytes: Math.min(PARTITION_MAX_BYTES, maxBytes),
     }
-    let responses: Responses
+    let responses: PartitionResponses
     try {
       responses = await fetchCopies(cluster, leader, ends, limits, replica, session)
     } catch (error) {
       // A mirror fails if a broker is too old. A replica goes on, because it also has other leaders.
-      const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
-      if (!isOfFetch(error) || (isTooOld && replica === undefined)) throw error
+      const isTooOld = isFetchError(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
+      if (!isFetchError(error) || (isTooOld && replica === undefined)) throw error
       // A quota only slows the copy down.
       const isThrottled = error.kafkaError === 'THROTTLING_QUOTA_EXCEEDED'
       for (const followed of due) {
@@ -291,10 +295,10 @@ export class ReplicaFetcher {
       }
       return 0
     }
-    const lost = due
+    const outOfRange = due
       .filter((_, i) => responses[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
       .map(({ copy }) => copy)
-    const rangeOf = await leaderRanges(cluster, leader, lost, replica?.replicaId).catch(
+    const rangeOf = await leaderRanges(cluster, leader, outOfRange, replica?.replicaId).catch(
       (error: unknown) => (): never => {
         // The error is thrown later, and only for the partitions that were out of range.
         throw error
@@ -312,9 +316,9 @@ export class ReplicaFetcher {
         continue
       }
       const isSound = session !== undefined && followed.problem === undefined
-      if (isSound && followed.copy.isUpTo(response)) continue
+      if (isSound && followed.copy.isUpToDateWith(response)) continue
       const truncation = truncationFor(followed.copy, response, rangeOf)
-      if (truncation === undefined) bytes += await this.#takeInPieces(followed, response, end)
+      if (truncation === undefined) bytes += await this.#applyInPieces(followed, response, end)
       else this.#truncateInBackground(followed, end, truncation)
     }
     // A response with records of other partitions may have had no room for more.
@@ -328,10 +332,10 @@ export class ReplicaFetcher {
     return bytes
   }
 
-  async #takeInPieces(
-    followed: Followed,
+  async #applyInPieces(
+    followed: FollowedPartition,
     response: PartitionData,
-    requested: CopyEnd,
+    requested: FetchPosition,
   ): Promise<number> {
     let end = requested
     let bytes = 0
@@ -339,7 +343,7 @@ export class ReplicaFetcher {
       const paused = this.#options.pause?.()
       if (paused !== undefined) await paused
       if (this.#isStopped || !this.#isAt(followed, end)) break
-      const taken = await this.#take(followed, piece)
+      const taken = await this.#applyResponse(followed, piece)
       if (taken === 0) break
       bytes += taken
       end = { ...end, fetchOffset: followed.copy.log.logEndOffset }
@@ -351,7 +355,7 @@ export class ReplicaFetcher {
    * Whether the copy still has the given leader epoch and log end offset. During a wait it may have
    * been removed, or have got another leader.
    */
-  #isAt({ copy }: Followed, { leaderEpoch, fetchOffset }: CopyEnd): boolean {
+  #isAt({ copy }: FollowedPartition, { leaderEpoch, fetchOffset }: FetchPosition): boolean {
     return (
       this.#followed.get(copy.name)?.copy === copy &&
       copy.leaderEpoch === leaderEpoch &&
@@ -359,7 +363,7 @@ export class ReplicaFetcher {
     )
   }
 
-  async #take(followed: Followed, response: PartitionData): Promise<number> {
+  async #applyResponse(followed: FollowedPartition, response: PartitionData): Promise<number> {
     const { copy } = followed
     const { name, log } = copy
     const before = copy.end
@@ -372,9 +376,9 @@ export class ReplicaFetcher {
       const prepared = copy.prepare(response, isWanted)
       if (prepared !== undefined) await prepared
       if (!isWanted()) return 0
-      bytes = copy.take(response)
+      bytes = copy.applyResponse(response)
     } catch (error) {
-      if (!this.#isOfPartition(error)) throw error
+      if (!this.#isPartitionError(error)) throw error
       this.#failed(followed, error)
       return 0
     }
@@ -405,14 +409,18 @@ export class ReplicaFetcher {
    * Queues a truncation. It may read gigabytes, so it runs in the background while the other
    * partitions are copied.
    */
-  #truncateInBackground(followed: Followed, requested: CopyEnd, truncation: Truncation): void {
+  #truncateInBackground(
+    followed: FollowedPartition,
+    requested: FetchPosition,
+    truncation: Truncation,
+  ): void {
     if (followed.isTruncating) return
     followed.isTruncating = true
     this.#truncations.add(async () => {
       try {
         await this.#truncate(followed, requested, truncation)
       } catch (error) {
-        if (this.#isOfPartition(error)) this.#failed(followed, error)
+        if (this.#isPartitionError(error)) this.#failed(followed, error)
         else this.#giveUp(error)
       }
       followed.isTruncating = false
@@ -420,7 +428,11 @@ export class ReplicaFetcher {
     })
   }
 
-  async #truncate(followed: Followed, requested: CopyEnd, truncation: Truncation): Promise<void> {
+  async #truncate(
+    followed: FollowedPartition,
+    requested: FetchPosition,
+    truncation: Truncation,
+  ): Promise<void> {
     const { copy } = followed
     await this.#options.pause?.()
     if (this.#isStopped || !this.#isAt(followed, requested)) return
@@ -442,23 +454,23 @@ export class ReplicaFetcher {
    * other partitions unless its disk or its machine fails. A broker handles the errors of its logs
    * itself.
    */
-  #isOfPartition(error: unknown): error is KafkatsError {
-    return isOfFetch(error) || (this.#options.replica === undefined && isOfOneLog(error))
+  #isPartitionError(error: unknown): error is KafkatsError {
+    return isFetchError(error) || (this.#options.replica === undefined && isLocalToLog(error))
   }
 
-  #failed(followed: Followed, problem: KafkatsError): void {
+  #failed(followed: FollowedPartition, problem: KafkatsError): void {
     const now = performance.now()
     followed.failingSince ??= now
     followed.problem = problem
     followed.pausedUntil = now + followed.retryMs
     const { once, giveUpMs, onStale } = this.#options
     followed.retryMs = Math.min(followed.retryMs * 2, this.#timing.backoffMs)
-    const isHopeless = now - followed.failingSince >= giveUpMs || !isPassing(problem)
+    const isHopeless = now - followed.failingSince >= giveUpMs || !isRetriableFetchError(problem)
     if (once && isHopeless) this.#done(followed)
     onStale()
   }
 
-  #done(followed: Followed): void {
+  #done(followed: FollowedPartition): void {
     followed.isDone = true
     this.#changed.notifyAll()
   }
@@ -490,7 +502,10 @@ function truncationFor(
     return undefined
   // Even empty records keep the whole response in memory.
   const data = { ...response, records: null }
-  return { prepare: (isWanted) => copy.prepare(data, isWanted), finish: () => copy.take(data) }
+  return {
+    prepare: (isWanted) => copy.prepare(data, isWanted),
+    finish: () => copy.applyResponse(data),
+  }
 }
 
 /** The next few batches of a response, as a response of their own; undefined if none is left. */
@@ -512,11 +527,11 @@ function pieceOf(response: PartitionData, takenBytes: number): PartitionData | u
 }
 
 /** Whether the error comes from the leader or from damage in its records. */
-function isOfFetch(error: unknown): error is KafkatsError {
-  return isOfCluster(error) || error instanceof CorruptBatchError
+function isFetchError(error: unknown): error is KafkatsError {
+  return isClusterError(error) || error instanceof CorruptBatchError
 }
 
 /** Whether a retry may help. */
-export function isPassing({ kafkaError }: KafkatsError): boolean {
+export function isRetriableFetchError({ kafkaError }: KafkatsError): boolean {
   return kafkaError === undefined || RETRIABLE.includes(kafkaError)
 }

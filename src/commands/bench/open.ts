@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { BenchCommand } from '../../cli/bench/command.ts'
 import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { sizeFlag } from '../../cli/flags/common.ts'
-import { FOLDER_STATES, type BenchResult } from '../../operations/bench/run.ts'
+import { DIR_STATES, type BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchOpen extends BenchCommand {
   static override summary = 'Measure how long a partition takes to open or recover.'
@@ -40,7 +40,7 @@ of it. If you give several states, separated by commas, or all, they run alterna
     }),
     state: Flags.option({
       summary: 'Open the partition in this state.',
-      options: [...FOLDER_STATES, 'all'] as const,
+      options: [...DIR_STATES, 'all'] as const,
       multiple: true,
       multipleNonGreedy: true,
       delimiter: ',',
@@ -53,7 +53,7 @@ of it. If you give several states, separated by commas, or all, they run alterna
     const { flags } = await this.parse(BenchOpen)
     const sizes = { ...benchSizesOf(flags), segmentSize: flags['segment-size'] }
     const modes = codecsOf(flags).flatMap((compression) =>
-      withAll(flags.state, FOLDER_STATES).map((state) => ({
+      withAll(flags.state, DIR_STATES).map((state) => ({
         bench: 'open' as const,
         ...sizes,
         compression,

@@ -1,7 +1,7 @@
-import { uuidText } from '../../base/bytes/uuid.ts'
+import { hyphenatedUuid } from '../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { type ColumnType, JSON_TYPE, unionType } from './column-type.ts'
+import { type ColumnType, JSON_TYPE, unifiedBranchType } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import {
   CONNECT_DECIMAL,
@@ -10,7 +10,7 @@ import {
   VARIABLE_DECIMAL,
   VARIABLE_DECIMAL_TYPE,
 } from './logical-types.ts'
-import { OTHER, type PlanNode, symbolNode } from './plan.ts'
+import { UNSUPPORTED_NODE, type PlanNode, symbolNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
@@ -58,7 +58,7 @@ export const CONVERTED = 'converted'
  * `node` for the decoder in WebAssembly (formats/decode/plan.ts), and the type of a `column` for
  * its values.
  */
-export interface PlainSchema {
+export interface SimplifiedSchema {
   readonly schema: string | object
   readonly node: PlanNode
   readonly column: ColumnType
@@ -70,13 +70,13 @@ export interface PlainSchema {
  * are dropped, because a reader needs none. Each name that avsc might reject is replaced by a
  * generated one, and is restored in the decoded values.
  */
-export class PlainSchemas {
+export class SchemaSimplifier {
   /**
    * The original definitions of the named types, with full names, keyed by their generated names.
    */
   readonly originals = new Map<string, AvroObject>()
   /** The named types that are defined so far, keyed by their full names. */
-  readonly #named = new Map<string, PlainSchema>()
+  readonly #named = new Map<string, SimplifiedSchema>()
   #namedCount = 0
   readonly #dialect: Dialect
 
@@ -88,12 +88,12 @@ export class PlainSchemas {
    * Simplifies a schema that is parsed from JSON. Later calls can refer to the named types that it
    * defines. Throws InvalidInputError for an invalid schema.
    */
-  of(schema: unknown, namespace = ''): PlainSchema {
+  simplify(schema: unknown, namespace = ''): SimplifiedSchema {
     if (typeof schema === 'string') return this.#byName(schema, namespace)
     if (Array.isArray(schema)) {
-      if (schema.length === 0) return withoutValues(`Type${this.#namedCount++}`)
-      const branches = schema.map((each) => this.of(each, namespace))
-      const column = branches.map((each) => each.column).reduce(unionType)
+      if (schema.length === 0) return emptyTypeStandIn(`Type${this.#namedCount++}`)
+      const branches = schema.map((each) => this.simplify(each, namespace))
+      const column = branches.map((each) => each.column).reduce(unifiedBranchType)
       const node: PlanNode = { kind: 'union', inner: branches.map((each) => each.node) }
       return { schema: branches.map((each) => each.schema), node, column }
     }
@@ -108,7 +108,7 @@ export class PlainSchemas {
       case 'fixed':
         return this.#define(object, namespace)
       case 'array': {
-        const { schema: items, node, column: item } = this.of(object.items, namespace)
+        const { schema: items, node, column: item } = this.simplify(object.items, namespace)
         return {
           schema: { type: 'array', items },
           node: { kind: 'array', inner: [node] },
@@ -116,7 +116,7 @@ export class PlainSchemas {
         }
       }
       case 'map': {
-        const { schema: values, node, column: item } = this.of(object.values, namespace)
+        const { schema: values, node, column: item } = this.simplify(object.values, namespace)
         return {
           schema: { type: 'map', values },
           node: { kind: 'map', inner: [node] },
@@ -126,7 +126,7 @@ export class PlainSchemas {
       case 'bytes':
         return ofBytes({ type: 'bytes' }, object)
       default: {
-        const plain = this.of(object.type, namespace)
+        const plain = this.simplify(object.type, namespace)
         if (object.type !== plain.column.kind) return plain
         const names = { name: object['connect.name'], logicalType: object.logicalType }
         return { ...plain, column: primitiveColumn(plain.column, names, this.#dialect) }
@@ -134,7 +134,7 @@ export class PlainSchemas {
     }
   }
 
-  #byName(name: string, namespace: string): PlainSchema {
+  #byName(name: string, namespace: string): SimplifiedSchema {
     const kind = PRIMITIVES.find((each) => each === name)
     if (kind === 'float')
       return { schema: converted({ type: kind }, shortestFloat), node: { kind }, column: { kind } }
@@ -145,7 +145,7 @@ export class PlainSchemas {
     return found
   }
 
-  #define(object: AvroObject, outer: string): PlainSchema {
+  #define(object: AvroObject, outer: string): SimplifiedSchema {
     const full = fullName(object.name ?? '', object.namespace ?? outer)
     const name = `Type${this.#namedCount++}`
     this.originals.set(name, { ...object, name: full })
@@ -164,12 +164,17 @@ export class PlainSchemas {
   }
 
   /** @param inner an empty list, to which the plan nodes of the fields are added */
-  #ofRecord(name: string, object: AvroObject, namespace: string, inner: PlanNode[]): PlainSchema {
+  #ofRecord(
+    name: string,
+    object: AvroObject,
+    namespace: string,
+    inner: PlanNode[],
+  ): SimplifiedSchema {
     if (object.fields === undefined)
       throw new InvalidInputError(`the record ${object.name} has no fields`)
     const own = object.fields.map((field) => ({
       name: field.name,
-      ...this.of(field.type, namespace),
+      ...this.simplify(field.type, namespace),
     }))
     const isValid = own.every((field) => VALID_NAME.test(field.name))
     const fields = own.map((field, i) => ({
@@ -190,7 +195,7 @@ export class PlainSchemas {
       inner.push(
         printed[i] === field.name
           ? { ...field.node, name: `${JSON.stringify(field.name)}:` }
-          : OTHER,
+          : UNSUPPORTED_NODE,
       )
     return {
       node: { kind: 'record', inner },
@@ -221,24 +226,28 @@ function converted<T>(schema: object, convert: (value: T) => unknown): object {
  * Returns a stand-in for an empty union or enum, which Java accepts and avsc does not. Reading a
  * value of it throws.
  */
-function withoutValues(name: string): PlainSchema {
+function emptyTypeStandIn(name: string): SimplifiedSchema {
   const refuse = (): never => {
     throw new InvalidInputError('an empty union or enum has a value')
   }
   return {
     schema: converted({ type: 'fixed', name, size: 1 }, refuse),
-    node: OTHER,
+    node: UNSUPPORTED_NODE,
     column: STRING,
   }
 }
 
-function ofVariableDecimal(schema: object): PlainSchema {
+function ofVariableDecimal(schema: object): SimplifiedSchema {
   const textOf = (it: { scale: number; value: Buffer }): string => decimalText(it.value, it.scale)
-  return { schema: converted(schema, textOf), node: OTHER, column: VARIABLE_DECIMAL_TYPE }
+  return {
+    schema: converted(schema, textOf),
+    node: UNSUPPORTED_NODE,
+    column: VARIABLE_DECIMAL_TYPE,
+  }
 }
 
-function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
-  if (symbols.length === 0) return withoutValues(name)
+function ofEnum(name: string, symbols: readonly string[]): SimplifiedSchema {
+  if (symbols.length === 0) return emptyTypeStandIn(name)
   const schema = { type: 'enum', name, symbols: symbols.map((_, i) => `s${i}`) }
   return {
     schema: converted(schema, (symbol: string) => symbols[Number(symbol.slice(1))]),
@@ -251,7 +260,7 @@ function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
  * Returns the logical type of a `bytes` or `fixed` schema, or undefined if it has none that is
  * valid for it.
  */
-export function meaningOfBytes(
+export function logicalTypeOfBytes(
   object: AvroObject,
 ): 'decimal' | 'big-decimal' | 'uuid' | 'duration' | undefined {
   const { logicalType, size } = object
@@ -264,30 +273,35 @@ export function scaleOf(decimal: AvroObject): number {
   return Number(decimal.scale ?? decimal['connect.parameters']?.scale ?? 0)
 }
 
-function ofBytes(schema: object, object: AvroObject): PlainSchema {
-  const meaning = meaningOfBytes(object)
+function ofBytes(schema: object, object: AvroObject): SimplifiedSchema {
+  const logicalType = logicalTypeOfBytes(object)
   const size = object.type === 'fixed' ? object.size : undefined
-  if (meaning === 'decimal') {
+  if (logicalType === 'decimal') {
     const { precision } = object
     const scale = scaleOf(object)
     const fits = precision !== undefined && scale >= 0 && scale <= precision
     return {
       schema: converted(schema, (bytes: Buffer) => decimalText(bytes, scale)),
-      node: size !== 0 && scale === (scale | 0) ? { kind: 'decimal', size, scale } : OTHER,
+      node:
+        size !== 0 && scale === (scale | 0) ? { kind: 'decimal', size, scale } : UNSUPPORTED_NODE,
       column: fits ? { kind: 'decimal', precision, scale } : STRING,
     }
   }
-  if (meaning === 'big-decimal')
-    return { schema: converted(schema, bigDecimalText), node: OTHER, column: STRING }
-  if (meaning === 'uuid')
-    return { schema: converted(schema, uuidText), node: OTHER, column: STRING }
-  if (meaning === undefined)
-    return { schema, node: size === 0 ? OTHER : { kind: 'bytes', size }, column: { kind: 'bytes' } }
+  if (logicalType === 'big-decimal')
+    return { schema: converted(schema, bigDecimalText), node: UNSUPPORTED_NODE, column: STRING }
+  if (logicalType === 'uuid')
+    return { schema: converted(schema, hyphenatedUuid), node: UNSUPPORTED_NODE, column: STRING }
+  if (logicalType === undefined)
+    return {
+      schema,
+      node: size === 0 ? UNSUPPORTED_NODE : { kind: 'bytes', size },
+      column: { kind: 'bytes' },
+    }
   const duration = (bytes: Buffer): object =>
     Object.fromEntries(DURATION_PARTS.map((part, i) => [part, bytes.readUInt32LE(4 * i)]))
   return {
     schema: converted(schema, duration),
-    node: OTHER,
+    node: UNSUPPORTED_NODE,
     column: {
       kind: 'record',
       fields: new Map(DURATION_PARTS.map((part) => [part, { kind: 'integer' }])),

@@ -15,7 +15,7 @@ import type { AvroObject } from './avro-schema.ts'
 export class AvroTypeNames {
   readonly #originals: ReadonlyMap<string, AvroObject>
   /** The names of the ambiguous branches of each union, as JSON strings. */
-  readonly #unclear = new Map<avsc.Type, ReadonlyMap<avsc.Type, string>>()
+  readonly #ambiguous = new Map<avsc.Type, ReadonlyMap<avsc.Type, string>>()
 
   /**
    * @param originals the original definitions of the named types, keyed by the generated names
@@ -29,16 +29,16 @@ export class AvroTypeNames {
     for (const union of unions) {
       const objects = new Map(union.types.map((type) => [type, this.#originalOf(type)]))
       const all = [...objects.values()]
-      const unclear = [...objects]
+      const ambiguous = [...objects]
         .filter(([, own]) => all.some((other) => other !== own && mayHold(other, own)))
         .map(([type, { name }]) => [type, JSON.stringify(name)] as const)
-      if (unclear.length > 0) this.#unclear.set(union, new Map(unclear))
+      if (ambiguous.length > 0) this.#ambiguous.set(union, new Map(ambiguous))
     }
   }
 
   /** Whether any value of the schema can need names. */
   get areNeeded(): boolean {
-    return this.#unclear.size > 0
+    return this.#ambiguous.size > 0
   }
 
   /**
@@ -49,14 +49,14 @@ export class AvroTypeNames {
     const type = storedType(given)
     if (type.typeName === 'union:wrapped') {
       const branch = readBranch((type as avsc.types.WrappedUnionType).types, tap)
-      const name = this.#unclear.get(type)?.get(branch)
+      const name = this.#ambiguous.get(type)?.get(branch)
       const inner = this.read(branch, tap)
       return name !== undefined && inner !== undefined ? `[${name},${inner}]` : (name ?? inner)
     }
     if (!['record', 'array', 'map'].includes(type.typeName)) return void readAvro(type, tap)
     // A map may have a key twice, and the last one counts.
     const members = new Map<string, string>()
-    for (const [step, inner] of this.#partsOf(type, tap)) {
+    for (const [step, inner] of this.#childrenOf(type, tap)) {
       const names = this.read(inner, tap)
       if (names === undefined) members.delete(step)
       else members.set(step, `${JSON.stringify(step)}:${names}`)
@@ -68,7 +68,7 @@ export class AvroTypeNames {
    * Yields the name or position, and the type, of each child of a record, map or array. The caller
    * must read each child before it asks for the next.
    */
-  *#partsOf(type: avsc.Type, tap: Tap): Generator<readonly [string, avsc.Type]> {
+  *#childrenOf(type: avsc.Type, tap: Tap): Generator<readonly [string, avsc.Type]> {
     if (type.typeName === 'record') {
       const written = this.#originalOf(type).fields
       for (const [index, field] of (type as avsc.types.RecordType).fields.entries())

@@ -10,7 +10,7 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { QUOTE } from '../../base/text/json-scan.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
-import { CONVERTED, PlainSchemas } from './avro-schema.ts'
+import { CONVERTED, SchemaSimplifier } from './avro-schema.ts'
 import { AvroTypeNames } from './avro-type-names.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { ID_BYTES } from './framing.ts'
@@ -54,9 +54,9 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     compare: (a: bigint, b: bigint) => (a === b ? 0 : a < b ? -1 : 1),
   })
   const registry: Record<string, avsc.Type> = { long: withQuickRead(long) }
-  const logicalTypes = { [CONVERTED]: convertedType(avro) }
-  const Union = unionType(avro)
-  const AnyKeys = mapType(avro)
+  const logicalTypes = { [CONVERTED]: convertedClass(avro) }
+  const Union = unionClass(avro)
+  const AnyKeys = mapClass(avro)
   const unions: avsc.types.WrappedUnionType[] = []
   const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined => {
     if ((each as { type?: unknown }).type === 'map') return new AnyKeys(each, options)
@@ -65,9 +65,9 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     unions.push(union)
     return union
   }
-  const plain = new PlainSchemas(dialect)
-  const { type, column, node } = withReferred(schema, (json) => {
-    const reduced = plain.of(json)
+  const simplifier = new SchemaSimplifier(dialect)
+  const { type, column, node } = readAfterReferences(schema, (json) => {
+    const reduced = simplifier.simplify(json)
     const options = { registry, logicalTypes, typeHook, assertLogicalTypes: true }
     return { ...reduced, type: avro.Type.forSchema(reduced.schema as avsc.Schema, options) }
   })
@@ -78,7 +78,7 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     ({ kind, size }) => kind === 'bytes' && size === undefined,
   )
   const writeJson = avroJsonWriter(type)
-  const typeNames = new AvroTypeNames(unions, plain.originals)
+  const typeNames = new AvroTypeNames(unions, simplifier.originals)
   const Tap = boundedTap(avro)
   let out = new TextBuffer()
   return (given, isFramed) => {
@@ -108,22 +108,22 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
 
 /** Returns the column type of the values that {@link avroDecoder} gives for this schema. */
 export function avroColumnType(schema: Schema, dialect?: Dialect): ColumnType {
-  const plain = new PlainSchemas(dialect)
-  return withReferred(schema, (json) => plain.of(json)).column
+  const simplifier = new SchemaSimplifier(dialect)
+  return readAfterReferences(schema, (json) => simplifier.simplify(json)).column
 }
 
 /**
  * Calls `read` with the parsed JSON of each schema that this one refers to, and then with its own.
  * Returns the result of the last call.
  */
-function withReferred<T>(
+function readAfterReferences<T>(
   { text, references }: Schema,
   read: (json: unknown) => T,
   isAdded = new Set<Schema>(),
 ): T {
   for (const { schema } of references) {
     // Two schemas may refer to the same one.
-    if (!isAdded.has(schema)) withReferred(schema, read, isAdded)
+    if (!isAdded.has(schema)) readAfterReferences(schema, read, isAdded)
     isAdded.add(schema)
   }
   return read(/^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim())
@@ -175,7 +175,7 @@ function withLength(bytes: Buffer): Buffer {
  * Returns a union class that reads the bare value of a branch. avsc's own unwrapped unions reject
  * two numeric branches or two records.
  */
-function unionType(
+function unionClass(
   avro: typeof avsc,
 ): new (schema: avsc.Schema, options: unknown) => avsc.types.WrappedUnionType {
   return class Union extends avro.types.WrappedUnionType {
@@ -189,7 +189,7 @@ function unionType(
  * Returns a map class that keeps the key `__proto__`, which avsc's own loses. A negative count of
  * entries is followed by the block's size in bytes.
  */
-function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
+function mapClass(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
   return class AnyKeys extends avro.types.MapType {
     _read(tap: Tap): unknown {
       const map = Object.create(null) as Record<string, unknown>
@@ -207,7 +207,7 @@ function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown)
  * Returns the class of the logical type `CONVERTED`, which passes each value through the function
  * `convert` of its schema. It only reads.
  */
-function convertedType(avro: typeof avsc): new () => avsc.types.LogicalType {
+function convertedClass(avro: typeof avsc): new () => avsc.types.LogicalType {
   class Converted extends avro.types.LogicalType {
     readonly #convert: (value: unknown) => unknown
 

@@ -6,15 +6,15 @@
  */
 import type { FieldType } from '../../sources/read/field-type.ts'
 import { type TimeType, UNIT_NANOS } from '../../sources/read/time-type.ts'
-import { LongNumber } from './long-numbers.ts'
+import { LosslessNumber } from './long-numbers.ts'
 
 /** The type of a column that holds decoded values. Every column is nullable. */
-export type ColumnType = ColumnShape & ColumnOrigin
+export type ColumnType = ColumnShape & ColumnTraits
 
 /**
  * The facts about a column's values that its kind does not express. Most of them come from schemas.
  */
-interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
+interface ColumnTraits extends Pick<FieldType, 'time' | 'needsDebezium'> {
   /**
    * Set if the column's schemas disagree on the unit of a time. The values are either `converted`
    * to the unit of `time`, or stay `mixed`.
@@ -59,7 +59,7 @@ type ColumnShape =
   | {
       readonly kind: 'json'
       readonly item?: ColumnType
-      readonly fields?: RecordType['fields']
+      readonly fields?: RecordColumnType['fields']
       readonly isTooWide?: true
     }
   | {
@@ -70,13 +70,13 @@ type ColumnShape =
   /** The values of a `decimal` are strings with all their digits. */
   | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
   | { readonly kind: 'list'; readonly item: ColumnType }
-  | RecordType
+  | RecordColumnType
 
 /**
  * The type of an object with named fields, such as an Avro record. It has nothing to do with a
  * Kafka record.
  */
-export interface RecordType {
+export interface RecordColumnType {
   readonly kind: 'record'
   readonly fields: ReadonlyMap<string, ColumnType>
 }
@@ -147,7 +147,7 @@ export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
  * Works like {@link unifiedType} for two branches of a union. Times of different units are not
  * converted, because a decoded value does not show which branch it came from.
  */
-export function unionType(a: ColumnType, b: ColumnType): ColumnType {
+export function unifiedBranchType(a: ColumnType, b: ColumnType): ColumnType {
   return commonType(a, b, true)
 }
 
@@ -262,7 +262,11 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
   return isInexact ? { kind: 'double' } : JSON_TYPE
 }
 
-function unifiedRecord(a: RecordType, b: RecordType['fields'], isUnion: boolean): ColumnType {
+function unifiedRecord(
+  a: RecordColumnType,
+  b: RecordColumnType['fields'],
+  isUnion: boolean,
+): ColumnType {
   // Most values have the same type as earlier ones, so the fields are copied only at the first
   // change.
   let fields: Map<string, ColumnType> | undefined
@@ -309,7 +313,7 @@ export function anyColumnTest(test: (type: ColumnType) => boolean): (type: Colum
   }
 }
 
-const columnCounts = new WeakMap<RecordType, number>()
+const columnCounts = new WeakMap<RecordColumnType, number>()
 
 /** Returns the number of leaf columns of a type, which is at least 1. */
 export function columnCount(type: ColumnType): number {
@@ -319,7 +323,7 @@ export function columnCount(type: ColumnType): number {
   return count
 }
 
-function columnCountOfAll(fields: RecordType['fields']): number {
+function columnCountOfAll(fields: RecordColumnType['fields']): number {
   let count = 0
   for (const type of fields.values()) count += columnCount(type)
   return Math.max(count, 1)
@@ -355,6 +359,6 @@ function typeOfObject(value: object): ColumnType {
     )
     return { kind: 'list', item }
   }
-  if (value instanceof Map || value instanceof LongNumber) return JSON_TYPE
+  if (value instanceof Map || value instanceof LosslessNumber) return JSON_TYPE
   return recordType(new Map(Object.entries(value).map(([name, each]) => [name, typeOfValue(each)])))
 }

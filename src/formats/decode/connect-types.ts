@@ -4,9 +4,9 @@
  * a value, and usually a `fastPath` that prints it without parsing
  * (formats/decode/payload-printer.ts).
  */
-import { isAt } from '../../base/bytes/is-at.ts'
+import { hasBytesAt } from '../../base/bytes/is-at.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { parseDecimal } from '../../base/text/decimal-order.ts'
+import { parseComparableDecimal } from '../../base/text/decimal-order.ts'
 import {
   afterString,
   afterValue,
@@ -28,14 +28,14 @@ import {
   VARIABLE_DECIMAL_TYPE,
 } from './logical-types.ts'
 import {
-  decimalPass,
-  integerPass,
-  listPass,
-  passBoolean,
-  passFloat,
-  passString,
-  passVariableDecimal,
-  structPass,
+  decimalFastPath,
+  integerFastPath,
+  listFastPath,
+  printBoolean,
+  printFloat,
+  printString,
+  printVariableDecimal,
+  structFastPath,
 } from './payload-passes.ts'
 import type { PrintedType } from './payload-printer.ts'
 
@@ -60,8 +60,8 @@ export interface ConnectType extends PrintedType {
 }
 
 const MAX_DEPTH = 100
-const passInt = integerPass(String(2 ** 31 - 1))
-const passLong = integerPass(String(2n ** 63n - 1n))
+const printInt = integerFastPath(String(2 ** 31 - 1))
+const printLong = integerFastPath(String(2n ** 63n - 1n))
 const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
 
 /**
@@ -77,10 +77,10 @@ export function connectType(
 ): ConnectType {
   if (path.length > MAX_DEPTH)
     throw new InvalidInputError(`its schema has more than ${MAX_DEPTH} levels`)
-  const { column, read, pass } = typeWithoutNull(schema ?? {}, path, dialect)
+  const { column, read, fastPath } = typeWithoutNull(schema ?? {}, path, dialect)
   return {
     column,
-    pass,
+    fastPath,
     read: (json) => {
       const value = json[0] === LETTER_N ? null : read(json)
       if (value !== undefined) return value
@@ -103,18 +103,18 @@ function typeWithoutNull(
     primitiveColumn({ kind }, { name }, dialect)
   switch (type) {
     case 'boolean':
-      return { column: { kind: type }, read: booleanOf, pass: passBoolean }
+      return { column: { kind: type }, read: booleanOf, fastPath: printBoolean }
     case 'string':
-      return { column: columnOf(type), read: stringOf, pass: passString }
+      return { column: columnOf(type), read: stringOf, fastPath: printString }
     case 'float':
     case 'double':
-      return { column: { kind: type }, read: floatOf, pass: passFloat }
+      return { column: { kind: type }, read: floatOf, fastPath: printFloat }
     case 'int8':
     case 'int16':
     case 'int32':
-      return { column: columnOf('int'), read: intOf, pass: passInt }
+      return { column: columnOf('int'), read: intOf, fastPath: printInt }
     case 'int64':
-      return { column: columnOf('long'), read: longOf, pass: passLong }
+      return { column: columnOf('long'), read: longOf, fastPath: printLong }
     case 'bytes':
       return name === CONNECT_DECIMAL
         ? decimal(schema, path)
@@ -124,7 +124,7 @@ function typeWithoutNull(
       return {
         column: { kind: 'list', item: item.column },
         read: (json) => itemsOf(json)?.map(item.read),
-        pass: listPass(item),
+        fastPath: listFastPath(item),
       }
     }
     case 'map':
@@ -158,7 +158,7 @@ function struct(
   return {
     column: recordType(new Map(Array.from(types, ([name, { column }]) => [name, column]))),
     read: (json) => objectOf(json, readField, names),
-    pass: structPass(types),
+    fastPath: structFastPath(types),
   }
 }
 
@@ -195,7 +195,7 @@ function decimal({ parameters }: ConnectSchema, path: readonly string[]): Connec
   const fits = scale >= 0 && scale <= precision
   return {
     column: fits ? { kind: 'decimal', precision, scale } : { kind: 'string' },
-    pass: Math.abs(scale) <= MAX_SCALE ? decimalPass(scale) : undefined,
+    fastPath: Math.abs(scale) <= MAX_SCALE ? decimalFastPath(scale) : undefined,
     read: (json) => {
       const bytes = bytesOf(json)
       return bytes === undefined ? numericText(json, scale) : decimalText(bytes, scale)
@@ -208,7 +208,7 @@ function decimal({ parameters }: ConnectSchema, path: readonly string[]): Connec
  * converter does not check the scale of a number, so further digits are kept.
  */
 function numericText(json: Buffer, minScale: number): string | undefined {
-  const number = parseDecimal(json.toString())
+  const number = parseComparableDecimal(json.toString())
   if (number === undefined) return undefined
   const { sign, digits, exponent } = number
   const scale = Math.max(minScale, digits.length - exponent, 0)
@@ -220,7 +220,7 @@ function variableDecimal({ column, read }: ConnectType, dialect: Dialect): Conne
   return {
     column:
       dialect === 'debezium' ? VARIABLE_DECIMAL_TYPE : { kind: 'string', needsDebezium: true },
-    pass: hasDecimalFields(column) ? passVariableDecimal : undefined,
+    fastPath: hasDecimalFields(column) ? printVariableDecimal : undefined,
     read: (json) => {
       const { value, scale } = (read(json) ?? {}) as Record<string, unknown>
       const fits = value instanceof Buffer && typeof scale === 'number'
@@ -294,7 +294,7 @@ function objectOf(
   for (let at = 1; at < json.length - 1; at++) {
     const colon = afterString(json, at, json.length)
     const usual = names[members.length]
-    const name = usual && isAt(json, at, usual.json) ? usual.text : stringAt(json, at, colon)
+    const name = usual && hasBytesAt(json, at, usual.json) ? usual.text : stringAt(json, at, colon)
     at = afterValue(json, colon + 1, json.length)
     members.push([name, read(json.subarray(colon + 1, at), name)])
   }

@@ -12,9 +12,9 @@ import { PayloadPrinter } from './payload-printer.ts'
  * The number of compiled schemas that a decoder caches. Each record embeds its schema, so a topic
  * can have any number of them.
  */
-const MAX_KEPT_SCHEMAS = 16
+const MAX_CACHED_SCHEMAS = 16
 
-interface KeptSchema {
+interface CachedSchema {
   /** The bytes that the converter writes before a payload with this schema. */
   readonly head: Buffer
   readonly type: ConnectType
@@ -28,19 +28,19 @@ interface KeptSchema {
 export function connectDecoder(dialect: Dialect): (bytes: Buffer) => unknown {
   const envelope = new JsonMembers(['schema', 'payload'])
   const printer = new PayloadPrinter()
-  let kept: KeptSchema[] = []
+  let cached: CachedSchema[] = []
 
   /**
    * Decodes a record that repeats a cached schema byte for byte, as nearly all do, without parsing
    * the schema. Returns undefined for any other record.
    */
-  const withKeptSchema = (bytes: Buffer): TypedValue | undefined => {
+  const withCachedSchema = (bytes: Buffer): TypedValue | undefined => {
     const end = bytes.length - 1
-    const found = kept.find(
+    const found = cached.find(
       ({ head }) => head.length < end && head.compare(bytes, 0, head.length) === 0,
     )
     if (found === undefined || bytes[end] !== CLOSE_OBJECT || !isUtf8(bytes)) return undefined
-    if (found !== kept[0]) kept = [found, ...kept.filter((it) => it !== found)]
+    if (found !== cached[0]) cached = [found, ...cached.filter((it) => it !== found)]
     const { head, type } = found
     const json = printer.print(type, bytes, head.length, end)
     const read = (): unknown => type.read(bytes.subarray(head.length, end))
@@ -65,13 +65,13 @@ export function connectDecoder(dialect: Dialect): (bytes: Buffer) => unknown {
     const payload = json.subarray(starts[1], ends[1])
     if (schema === 'null') return typedValueOf(decodeJson(payload))
     const head = Buffer.from(`{"schema":${schema},"payload":`)
-    let type = kept.find((it) => it.head.equals(head))?.type
+    let type = cached.find((it) => it.head.equals(head))?.type
     if (type === undefined) {
       type = connectType(JSON.parse(schema), ['payload'], dialect)
-      kept = [{ head, type }, ...kept].slice(0, MAX_KEPT_SCHEMAS)
+      cached = [{ head, type }, ...cached].slice(0, MAX_CACHED_SCHEMAS)
     }
     return new TypedValue(type.read(payload), type.column)
   }
 
-  return (bytes) => withKeptSchema(bytes) ?? withAnySchema(bytes)
+  return (bytes) => withCachedSchema(bytes) ?? withAnySchema(bytes)
 }

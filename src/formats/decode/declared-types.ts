@@ -13,10 +13,10 @@ import { closeAfter } from '../../base/close-after.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { consume } from '../../sources/read/consume.ts'
-import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import type { PartitionSource, SourceSelection } from '../../sources/read/record-source.ts'
 import { type ColumnType, NULL_TYPE, withColumnsOf } from './column-type.ts'
 import { typeWithValue } from './json-type.ts'
-import { MetSchemas } from './met-schemas.ts'
+import { SeenSchemas } from './met-schemas.ts'
 import { ifUsable } from './registry-error.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 
@@ -42,7 +42,7 @@ export interface DeclaredType {
  */
 export type FindDeclaredType = (sample: {
   /** The schemas of the first selected keys or values. */
-  readonly met: MetSchemas
+  readonly seen: SeenSchemas
   /**
    * Whether to infer a type from the records at the ends of the log, selected or not, if there is
    * no schema.
@@ -59,7 +59,7 @@ export interface PartDecoder {
    * Creates a separate instance of the decoder for records that are not selected. It prints no
    * notes and does not affect the main one.
    */
-  readonly aside: () => Promise<DecoderFactory | undefined>
+  readonly createSilent: () => Promise<DecoderFactory | undefined>
 }
 
 /**
@@ -69,24 +69,24 @@ export interface PartDecoder {
  * @param stored the partitions with all their records, before any selection or decoding
  */
 export async function findDeclaredType(
-  stored: readonly RecordSource[],
-  { factory, hasSchemas, aside }: PartDecoder,
-  met: MetSchemas,
+  stored: readonly PartitionSource[],
+  { factory, hasSchemas, createSilent }: PartDecoder,
+  seen: SeenSchemas,
 ): Promise<DeclaredType | undefined> {
-  if (!hasSchemas && met.hasRecords) return undefined
+  if (!hasSchemas && seen.hasRecords) return undefined
   const types: ColumnType[] = []
   let other: DecoderFactory | undefined
   for (const [topic, partitions] of Map.groupBy(stored, (source) => source.topic)) {
     const subject =
-      partitions[0] && (await factory.typesOf?.(partitions[0], `${topic}-${met.part}`))
-    const all = new MetSchemas(met.part)
-    if (subject?.areListed !== true || !met.hasRecords) {
-      other ??= await aside()
+      partitions[0] && (await factory.typesOf?.(partitions[0], `${topic}-${seen.part}`))
+    const all = new SeenSchemas(seen.part)
+    if (subject?.areListed !== true || !seen.hasRecords) {
+      other ??= await createSilent()
       const add = (record: LogRecord): void => all.add(record)
       for (const source of partitions)
-        if (other && (await visitEnds(source, other, met.part, add))) break
+        if (other && (await visitEnds(source, other, seen.part, add))) break
     }
-    all.addAll(met)
+    all.addAll(seen)
     types.push(...((await subject?.typesFor(all)) ?? []), ...all.types)
   }
   if (types.length === 0) return undefined
@@ -99,9 +99,9 @@ export async function findDeclaredType(
  * schema. Returns undefined if they are all null.
  */
 export async function findTypeOfEnds(
-  stored: readonly RecordSource[],
+  stored: readonly PartitionSource[],
   factory: DecoderFactory,
-  part: MetSchemas['part'],
+  part: SeenSchemas['part'],
 ): Promise<DeclaredType | undefined> {
   const types = await mapInChunks(stored, async (source) => {
     let type = NULL_TYPE
@@ -120,7 +120,9 @@ export async function findTypeOfEnds(
  * Returns the type `bytes` if one of the first or last keys of a partition is not UTF-8, and
  * otherwise undefined.
  */
-export function findBinaryKeys(stored: readonly RecordSource[]): Promise<DeclaredType | undefined> {
+export function findBinaryKeys(
+  stored: readonly PartitionSource[],
+): Promise<DeclaredType | undefined> {
   return findTypeOfEnds(stored, () => (bytes) => (isUtf8(bytes) ? null : bytes), 'key')
 }
 
@@ -139,9 +141,9 @@ function withLaterType(earlier: ColumnType, later: ColumnType): ColumnType {
  * reports those that it selects.
  */
 async function visitEnds(
-  stored: RecordSource,
+  stored: PartitionSource,
   factory: DecoderFactory,
-  part: MetSchemas['part'],
+  part: SeenSchemas['part'],
   visit: (record: LogRecord) => void,
 ): Promise<boolean> {
   let hasRecords = false

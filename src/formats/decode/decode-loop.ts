@@ -7,7 +7,7 @@
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { type ByteWindow, findJsonLoop, type JsonLoop } from '../../base/text/json-loop.ts'
 import { isNullAt, jsonTextOf } from './json-text.ts'
-import { KINDS, LABELS, type PlanNode } from './plan.ts'
+import { PLAN_NODE_KINDS, LABELS, type PlanNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
 /**
@@ -31,11 +31,11 @@ const NODE_BYTES = 52
  * The forms of a key or value in the output: the stored bytes, bare text, or JSON. The numbers must
  * match `packages/loops/print.c`.
  */
-export const STORED = 0
-export const TEXT = 1
+export const STORED_FORM = 0
+export const TEXT_FORM = 1
 const JSON_FORM = 2
 /** The result for a key or value that the loop does not decode. */
-export const DECLINED = -1
+export const DECODE_DECLINED = -1
 
 let loop: DecodeLoop | undefined
 
@@ -91,18 +91,18 @@ export class DecodeLoop {
   add(plan: PlanNode | undefined, window: ByteWindow, start: number, end: number): number {
     const from = this.#input.addressOf(window, start, end)
     const address = plan && this.#addressOf(plan)
-    if (from === -1 || address === 0) return DECLINED
+    if (from === -1 || address === 0) return DECODE_DECLINED
     const to = this.#output + this.length
     const after =
       address === undefined
         ? this.#calls.decodeCopy(from, end - start, to)
         : this.#calls.decodeValue(address, from, end - start, to)
-    if (after === 0) return DECLINED
+    if (after === 0) return DECODE_DECLINED
     // A decoded `null` is declined, because only the decoders in TypeScript mark the record so that
     // it differs from a missing key or value.
-    if (plan !== undefined && after > 0 && isNullAt(this.#memory, to, after)) return DECLINED
+    if (plan !== undefined && after > 0 && isNullAt(this.#memory, to, after)) return DECODE_DECLINED
     this.length = Math.abs(after) - this.#output
-    return plan === undefined ? STORED : after < 0 ? TEXT : JSON_FORM
+    return plan === undefined ? STORED_FORM : after < 0 ? TEXT_FORM : JSON_FORM
   }
 
   #addressOf(plan: PlanNode): number {
@@ -190,7 +190,7 @@ function numbersOf(
   const { kind, inner, name = '', unset = '', label = 'optional' } = node
   const { size = 0, scale = 0, number = 0, wire = 0, oneof = 0 } = node
   return [
-    ...[KINDS.indexOf(kind), addressOf(inner), inner?.length ?? 0],
+    ...[PLAN_NODE_KINDS.indexOf(kind), addressOf(inner), inner?.length ?? 0],
     ...[addressOf(name), Buffer.byteLength(name), addressOf(unset), Buffer.byteLength(unset)],
     ...[size, scale, number, LABELS.indexOf(label), wire, oneof],
   ]

@@ -5,7 +5,7 @@
  */
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import type { RecordTable } from '../../records/record-table.ts'
-import { DECLINED, type DecodeLoop, STORED } from './decode-loop.ts'
+import { DECODE_DECLINED, type DecodeLoop, STORED_FORM } from './decode-loop.ts'
 import type { PlanChoice } from './plan-choice.ts'
 import type { Plan } from './plan.ts'
 
@@ -94,7 +94,7 @@ export class DecodedRows {
       stored.keyStart(row),
       stored.keyLength(row),
     )
-    if (keyForm === DECLINED) return false
+    if (keyForm === DECODE_DECLINED) return false
     const valueStart = this.length
     const valueForm = this.#addPart(
       this.#values,
@@ -106,13 +106,13 @@ export class DecodedRows {
     )
     const valueEnd = this.length
     const members = typesJsonOf(keyPlans[this.#table.rowCount], valuePlans[this.#table.rowCount])
-    if (valueForm === DECLINED || members.length > MAX_MEMBERS_LENGTH) return false
+    if (valueForm === DECODE_DECLINED || members.length > MAX_MEMBERS_LENGTH) return false
     this.#loop.addMark(keyForm | (valueForm << 4), members)
     const headers = stored.hasHeaders(row) ? this.length : -1
     if (
       headers !== -1 &&
       this.#loop.add(undefined, stored, stored.headersStart(row), stored.headersEnd(row)) ===
-        DECLINED
+        DECODE_DECLINED
     )
       return false
     this.#table.addCopy(stored, row, keyStart, valueStart, valueEnd, headers)
@@ -127,11 +127,16 @@ export class DecodedRows {
     start: number,
     length: number,
   ): number {
-    const use = length < 0 ? undefined : choice?.find(stored, row, start, length)
-    plans[this.#table.rowCount] = use?.plan
-    if (length < 0) return STORED
-    if (choice !== undefined && use === undefined) return DECLINED
-    return this.#loop.add(use?.plan.root, stored, start + (use?.prefix.length ?? 0), start + length)
+    const rule = length < 0 ? undefined : choice?.find(stored, row, start, length)
+    plans[this.#table.rowCount] = rule?.plan
+    if (length < 0) return STORED_FORM
+    if (choice !== undefined && rule === undefined) return DECODE_DECLINED
+    return this.#loop.add(
+      rule?.plan.root,
+      stored,
+      start + (rule?.prefix.length ?? 0),
+      start + length,
+    )
   }
 
   /** Returns the form of a flushed row's key or value, such as `TEXT_FORM`. */

@@ -11,13 +11,13 @@ import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import { TypedValue } from './column-type.ts'
-import { findDecodeLoop, TEXT } from './decode-loop.ts'
+import { findDecodeLoop, TEXT_FORM } from './decode-loop.ts'
 import { DecodedRecord } from './decoded-record.ts'
 import { DecodedRows, typesJsonOf } from './decoded-rows.ts'
 import { JsonValue, TypedJson } from './json-text.ts'
 import { PlanChoice } from './plan-choice.ts'
 import type { Plan } from './plan.ts'
-import { type Pending, type RecordDecoder, untilDone } from './record-decoder.ts'
+import { type PendingWork, type RecordDecoder, untilDone } from './record-decoder.ts'
 
 /**
  * The decoded size at which a window accepts no further batch. A limit is needed because JSON can
@@ -50,7 +50,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
    * The records that were decoded in TypeScript, indexed by row. The array ends at the last such
    * row.
    */
-  readonly #objects: (DecodedRecord | undefined)[] = []
+  readonly #decodedRecords: (DecodedRecord | undefined)[] = []
   /** The record that {@link viewOf} reuses for all rows that the loop has decoded. */
   #shared: DecodedRecord | undefined
 
@@ -60,11 +60,12 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     this.isWhole = filter === undefined
     this.#decoder = decoder
     const { key, value, headers, namesJson } = decoder.decoders
-    const hasPlans = !headers && [key, value].every((each) => !each || each.findPlanUse)
+    const hasPlans = !headers && [key, value].every((each) => !each || each.findPlanRule)
     const loop = hasPlans ? findDecodeLoop() : undefined
-    this.#keys = loop && key?.findPlanUse && new PlanChoice('key', key.findPlanUse, namesJson?.key)
+    this.#keys =
+      loop && key?.findPlanRule && new PlanChoice('key', key.findPlanRule, namesJson?.key)
     this.#values =
-      loop && value?.findPlanUse && new PlanChoice('value', value.findPlanUse, namesJson?.value)
+      loop && value?.findPlanRule && new PlanChoice('value', value.findPlanRule, namesJson?.value)
     this.#rows = loop && new DecodedRows(this.table, loop, this.#keys, this.#values)
   }
 
@@ -72,9 +73,9 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
    * Replaces the rows with the next batches of the stored window, at least one. Returns a promise
    * if a decoder has to wait.
    */
-  fill(): Pending {
+  fill(): PendingWork {
     this.table.clearFor(this.stored.table)
-    this.row = this.#objects.length = 0
+    this.row = this.#decodedRecords.length = 0
     this.#decoder.beginBatch()
     return untilDone(() => this.#addSome())
   }
@@ -93,7 +94,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
    * Adds rows until the window is complete, or until a decoder has to be awaited. In that case it
    * returns the promise, and must be called again afterwards.
    */
-  #addSome(): Pending {
+  #addSome(): PendingWork {
     const { stored, table } = this
     const rows = this.#rows
     let batchStart = 0
@@ -110,7 +111,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
         table.rowCount = batchStart
         break
       }
-      const pending = this.#addObject(row)
+      const pending = this.#addDecodedRecord(row)
       if (pending !== undefined) return pending
     }
     rows?.flush()
@@ -118,9 +119,9 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return undefined
   }
 
-  #addObject(row: number): Pending {
+  #addDecodedRecord(row: number): PendingWork {
     const { stored, table } = this
-    const record = (this.#objects[table.rowCount] = new DecodedRecord(stored.viewOf(row)))
+    const record = (this.#decodedRecords[table.rowCount] = new DecodedRecord(stored.viewOf(row)))
     table.addCopy(stored.table, row, table.end, table.end, table.end, -1)
     const learn = (): undefined => {
       this.#keys?.learn(stored.table, row, record.decoded.key)
@@ -129,13 +130,13 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return this.#decoder.decode(record)?.then(learn) ?? learn()
   }
 
-  #objectAt(row: number): DecodedRecord | undefined {
-    return row < this.#objects.length ? this.#objects[row] : undefined
+  #decodedRecordAt(row: number): DecodedRecord | undefined {
+    return row < this.#decodedRecords.length ? this.#decodedRecords[row] : undefined
   }
 
   override get rowsInTable(): number {
-    for (let { row } = this; row < this.#objects.length; row++)
-      if (this.#objects[row] !== undefined) return row - this.row
+    for (let { row } = this; row < this.#decodedRecords.length; row++)
+      if (this.#decodedRecords[row] !== undefined) return row - this.row
     return super.rowsInTable
   }
 
@@ -145,7 +146,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     while (this.row < table.rowCount) {
       const row = this.row++
       if (filter === undefined) return row
-      const object = this.#objectAt(row)
+      const object = this.#decodedRecordAt(row)
       if (object?.failure !== undefined) throw object.failure
       const type = object ? object.schemaType : this.#rows?.plans.value[row]?.type
       if (
@@ -159,7 +160,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
   }
 
   override viewOf(row: number): RecordView {
-    const object = this.#objectAt(row)
+    const object = this.#decodedRecordAt(row)
     if (object !== undefined) return object.view
     this.#shared ??= new DecodedRecord(super.viewOf(row))
     this.#shared.view.moveTo(this.table, row)
@@ -172,7 +173,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
    */
   *[Symbol.iterator](): Generator<DecodedRecord, void, void> {
     for (let row = this.nextRow(); row >= 0; row = this.nextRow())
-      yield this.#objectAt(row) ?? this.#withParts(new DecodedRecord(super.viewOf(row)), row)
+      yield this.#decodedRecordAt(row) ?? this.#withParts(new DecodedRecord(super.viewOf(row)), row)
   }
 
   #withParts(record: DecodedRecord, row: number): DecodedRecord {
@@ -195,7 +196,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     const { source, start, end } = part === 'key' ? view.key : view.value
     const json = new JsonValue(source, start, end, this.table)
     if (type === undefined) return json
-    if (this.#rows?.formOf(row, part) === TEXT)
+    if (this.#rows?.formOf(row, part) === TEXT_FORM)
       return new TypedValue(() => json.bytes.toString(), type)
     // The JSON does not distinguish bytes from text, so the value is read again by the decoder if
     // it is needed.

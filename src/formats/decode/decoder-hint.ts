@@ -7,7 +7,7 @@ import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
-import { type FilterOptions, isWanted, type Wanted } from '../../sources/read/filter.ts'
+import { type FilterOptions, isWanted, type WantedBytes } from '../../sources/read/filter.ts'
 import { keyFormHint } from '../../sources/read/key-form.ts'
 import { unframe } from './framing.ts'
 import { hasGlueHeader } from './glue.ts'
@@ -16,7 +16,7 @@ import { namesSchema } from './schema-ids.ts'
 import { findWindow, WINDOW_KINDS } from './windowed-key.ts'
 
 /** The names of the decoders that the user has chosen. */
-interface Given {
+interface ChosenDecoders {
   readonly keyDecoder?: string | undefined
   readonly valueDecoder?: string | undefined
   readonly headerDecoders?: Readonly<Record<string, string>> | undefined
@@ -29,7 +29,7 @@ const CONNECT_START = /^\s*\{\s*"schema"\s*:\s*(?:\{\s*"type"|null\s*,\s*"payloa
  */
 const TEXT_KEY = /^(?:\P{Cc}[\P{Cc}\t\n\r]*)?$/u
 /** The decoder of the numbers that have each size in bytes. */
-const NUMBERS: Readonly<Record<number, string>> = { 4: 'int', 8: 'long' }
+const NUMBER_DECODERS: Readonly<Record<number, string>> = { 4: 'int', 8: 'long' }
 
 /** The description of a key that a filter cannot match until it is decoded. */
 export interface EncodedKey {
@@ -46,7 +46,7 @@ export interface EncodedKey {
 export function decoderHint(
   record: LogRecord,
   { keys, keyPattern, valuePattern, conditions, headers }: FilterOptions,
-  { keyDecoder, valueDecoder, headerDecoders = {} }: Given,
+  { keyDecoder, valueDecoder, headerDecoders = {} }: ChosenDecoders,
 ): string | undefined {
   const key = keyPattern !== undefined || keys?.some(isTextKey) ? record.key : null
   const value = valuePattern !== undefined || conditions.length > 0 ? record.value : null
@@ -63,7 +63,7 @@ export function decoderHint(
   for (const { key: name, value: bytes } of record.headers) {
     if (bytes === null || isText(bytes) || Object.hasOwn(headerDecoders, name.toString())) continue
     if (!headers.some((it) => it.value && isText(it.value) && isWanted(name, it.name))) continue
-    return `has a header that is not text; try --header-decoder ${shellQuoted(`${name.toString()}=${guess(bytes)}`)}`
+    return `has a header that is not text; try --header-decoder ${shellQuoted(`${name.toString()}=${guessDecoder(bytes)}`)}`
   }
   return key !== null && keyDecoder === undefined ? keyFormHint(key, keys) : undefined
 }
@@ -90,7 +90,7 @@ export function findEncodedKey(record: LogRecord, { keys }: FilterOptions): Enco
 }
 
 function mirrorMakerHint(record: LogRecord, wantsKeys: boolean): string | undefined {
-  const decoder = MIRROR_MAKER_DECODERS.find((it) => fits(it, record))
+  const decoder = MIRROR_MAKER_DECODERS.find((it) => fitsMirrorMaker(it, record))
   return (
     decoder &&
     `seems to be a topic of MirrorMaker${wantsKeys ? ', whose keys are objects that --key-regex searches' : ''}; try --decoder ${decoder}`
@@ -117,12 +117,12 @@ function keyHint(key: Buffer, headers: readonly RecordHeader[]): string | undefi
     if (isInHeader && decoder === 'json-schema') return undefined
     // The schema's decoder is suggested first because it fails for a number, whereas `long` would
     // accept any eight bytes.
-    const number = isInHeader ? undefined : NUMBERS[key.length]
+    const number = isInHeader ? undefined : NUMBER_DECODERS[key.length]
     return `has keys that are not text; try --key-decoder ${decoder}${number ? ` (or ${number}, if they are numbers)` : ''}`
   }
   const hint = partHint('key', key)
   if (hint !== undefined || isTextKey(key)) return hint
-  const decoder = NUMBERS[key.length] ?? (key.length === 16 ? 'uuid' : undefined)
+  const decoder = NUMBER_DECODERS[key.length] ?? (key.length === 16 ? 'uuid' : undefined)
   return decoder === undefined
     ? 'has keys that are not text; give their decoder with --key-decoder and --key-schema, or the bytes of a key with --key-encoding hex'
     : `has keys that are not text; try --key-decoder ${decoder}`
@@ -144,12 +144,12 @@ function guessFramed(bytes: Buffer, withIndexes: Buffer): string {
 function partHint(part: 'key' | 'value', bytes: Buffer): string | undefined {
   if (hasGlueHeader(bytes))
     return `seems to have ${part}s of AWS Glue; try --${part}-decoder avro or protobuf with --${part}-schema, or json-schema`
-  const decoder = guess(bytes)
+  const decoder = guessDecoder(bytes)
   if (decoder === 'connect' && bytes.includes('"io.debezium.connector.'))
     return `has ${part}s of Debezium; try --${part}-decoder debezium, which gives the payload and reads its times and decimals`
   if (decoder === 'connect')
     return `has ${part}s with a schema of Kafka Connect; try --${part}-decoder connect, which gives the payload and reads its decimals`
-  return decoder === NUMBERS[bytes.length]
+  return decoder === NUMBER_DECODERS[bytes.length]
     ? `has ${part}s that are not text; try --${part}-decoder ${decoder}`
     : undefined
 }
@@ -163,19 +163,19 @@ function guessWindowed(key: Buffer): { readonly kind: string; readonly inner: st
     const inner = findWindow(kind, key)?.inner
     // The leading zeros of a schema id can be mistaken for the start of a timestamp.
     const isInId = inner !== undefined && inner.length < 4 && inner[0] === 0
-    return inner?.length && !isInId ? [{ kind, inner: guess(inner) }] : []
+    return inner?.length && !isInId ? [{ kind, inner: guessDecoder(inner) }] : []
   })
   return all.find(({ inner }) => inner === 'string') ?? all[0]
 }
 
-function guess(bytes: Buffer): string {
+function guessDecoder(bytes: Buffer): string {
   if (isConnectJson(bytes)) return 'connect'
   if (isText(bytes)) return 'string'
   const isFramed = hasGlueHeader(bytes) || unframe(bytes, [], 'key').schema !== undefined
-  return NUMBERS[bytes.length] ?? (isFramed ? 'avro' : bytes.length === 16 ? 'uuid' : 'hex')
+  return NUMBER_DECODERS[bytes.length] ?? (isFramed ? 'avro' : bytes.length === 16 ? 'uuid' : 'hex')
 }
 
-function fits(name: MirrorMakerDecoder, { key, value }: LogRecord): boolean {
+function fitsMirrorMaker(name: MirrorMakerDecoder, { key, value }: LogRecord): boolean {
   if (key === null || value === null || isText(key)) return false
   try {
     readMirrorMaker(name, 'key', key)
@@ -196,14 +196,14 @@ export function keepsText(decoder = 'string'): boolean {
  * Whether bytes are UTF-8 without zero bytes. Small binary numbers are valid UTF-8 too, but they
  * contain zeros.
  */
-function isText(bytes: Wanted): boolean {
+function isText(bytes: WantedBytes): boolean {
   return typeof bytes === 'string' || (isUtf8(bytes) && !bytes.includes(0))
 }
 
-function isTextKey(key: Wanted): boolean {
+function isTextKey(key: WantedBytes): boolean {
   return isText(key) && TEXT_KEY.test(Buffer.from(key).toString())
 }
 
-function isConnectJson(bytes: Wanted): boolean {
+function isConnectJson(bytes: WantedBytes): boolean {
   return CONNECT_START.test(Buffer.from(bytes.slice(0, 64)).toString('latin1'))
 }

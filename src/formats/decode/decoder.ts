@@ -16,12 +16,12 @@ import { isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
 import { decodeJson, JsonValue } from './json-text.ts'
 import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
-import { alwaysPlan, findFramedUse, planOfSchema } from './plan-choice.ts'
-import { type FindPlanUse, type Plan, PlannedValue } from './plan.ts'
+import { alwaysPlan, findFramedRule, planOfSchema } from './plan-choice.ts'
+import { type FindPlanRule, type Plan, PlannedValue } from './plan.ts'
 import { namesSchema } from './schema-ids.ts'
 import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
 import { subjectTypes } from './subject-types.ts'
-import type { DecoderOptions, SchemaPlaces } from './schema-places.ts'
+import type { DecoderOptions, SchemaLocations } from './schema-places.ts'
 import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 
@@ -59,13 +59,13 @@ const TEXT: ColumnType = { kind: 'string' }
 const TEXT_PLAN: Plan = { root: { kind: 'whole text' }, type: TEXT }
 
 /** The plans of the schemaless decoders whose work can be done in WebAssembly. */
-const PLANS: Readonly<Partial<Record<DecoderName, FindPlanUse>>> = {
+const PLANS: Readonly<Partial<Record<DecoderName, FindPlanRule>>> = {
   json: alwaysPlan(JSON_PLAN),
   string: alwaysPlan(TEXT_PLAN),
   int: alwaysPlan({ root: { kind: 'whole int' }, type: { kind: 'int' } }),
   long: alwaysPlan({ root: { kind: 'whole long' }, type: { kind: 'long' } }),
   'json-schema': (_, bytes, ...rest) =>
-    findFramedUse(JSON_PLAN, bytes.length - unframe(bytes, ...rest).bytes.length, bytes, ...rest),
+    findFramedRule(JSON_PLAN, bytes.length - unframe(bytes, ...rest).bytes.length, bytes, ...rest),
 }
 
 /**
@@ -96,8 +96,8 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
   }
   const decoder =
     known === undefined
-      ? await ofModule(name)
-      : Object.assign(await builtIn(known), { findPlanUse: PLANS[known] })
+      ? await loadDecoderModule(name)
+      : Object.assign(await builtIn(known), { findPlanRule: PLANS[known] })
   if (known !== 'json-schema') return () => decoder
   return Object.assign(() => decoder, { typesOf: jsonSchemaTypes(options) })
 }
@@ -107,13 +107,13 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
  * looked up only when an export needs its columns.
  */
 function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['typesOf']> {
-  let places: SchemaPlaces | undefined
+  let locations: SchemaLocations | undefined
   return async (source, subject) => {
-    places ??= await (await import('./schema-places.ts')).schemaPlaces(options)
-    const place = places.find(source)
-    if (place === undefined) return undefined
+    locations ??= await (await import('./schema-places.ts')).schemaLocations(options)
+    const location = locations.find(source)
+    if (location === undefined) return undefined
     const { JSON_SCHEMA } = await import('./json-schema-type.ts')
-    return subjectTypes(place, subject, JSON_SCHEMA)
+    return subjectTypes(location, subject, JSON_SCHEMA)
   }
 }
 
@@ -126,11 +126,11 @@ async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactor
   const framedOf = await (await import('./schema-decoders.ts')).schemaDecoders(undefined, options)
   if (options.schema !== undefined && findFile(options.schema)?.isDirectory() === false)
     return framedOf
-  const findPlanUse: FindPlanUse = (decoded, ...stored) => {
+  const findPlanRule: FindPlanRule = (decoded, ...stored) => {
     if (decoded instanceof PlannedValue) return planOfSchema(decoded, ...stored)
     if (decoded instanceof JsonValue) return PLANS['json-schema']?.(decoded, ...stored)
     const isText = decoded instanceof TypedValue && decoded.type === TEXT
-    return isText ? findFramedUse(TEXT_PLAN, 0, ...stored) : undefined
+    return isText ? findFramedRule(TEXT_PLAN, 0, ...stored) : undefined
   }
   const decoderFor: DecoderFactory = (source) => {
     const framed = framedOf(source)
@@ -141,7 +141,7 @@ async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactor
       if (bytes[0] === 0 || !isUtf8(bytes)) throw new InvalidInputError('it names no schema')
       return part === 'key' ? new TypedValue(bytes.toString(), TEXT) : decodeJson(bytes)
     }
-    return Object.assign(decode, { findPlanUse })
+    return Object.assign(decode, { findPlanRule })
   }
   return Object.assign(decoderFor, { typesOf: framedOf.typesOf })
 }
@@ -162,7 +162,7 @@ async function debeziumDecoders(options: DecoderOptions): Promise<DecoderFactory
         (options.schema !== undefined && bytes[0] !== OPEN_OBJECT)
       return isAvro ? (avro ??= avroOf(source))(bytes, context, limit) : json(bytes)
     }
-    return Object.assign(decode, { findPlanUse: planOfSchema })
+    return Object.assign(decode, { findPlanRule: planOfSchema })
   }
   return Object.assign(decoderFor, { typesOf: avroOf.typesOf })
 }
@@ -177,7 +177,7 @@ export function findDecoderModule(name: string): string | undefined {
   return nameLike(name, DECODERS) === undefined ? name : undefined
 }
 
-async function ofModule(name: string): Promise<Decoder> {
+async function loadDecoderModule(name: string): Promise<Decoder> {
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a decoder`, {
       hint: `choose one of ${DECODERS.join(', ')}, window:NAME, window-store:NAME, session:NAME, or give the path of a module`,
@@ -210,11 +210,11 @@ async function builtIn(
     case 'hex':
       return (bytes) => bytes.toString('hex')
     case 'int':
-      return (bytes) => new TypedValue(sized(bytes, 4).readInt32BE(), { kind: 'int' })
+      return (bytes) => new TypedValue(requireSize(bytes, 4).readInt32BE(), { kind: 'int' })
     case 'long':
-      return (bytes) => new TypedValue(sized(bytes, 8).readBigInt64BE(), { kind: 'long' })
+      return (bytes) => new TypedValue(requireSize(bytes, 8).readBigInt64BE(), { kind: 'long' })
     case 'double':
-      return (bytes) => new TypedValue(sized(bytes, 8).readDoubleBE(), { kind: 'double' })
+      return (bytes) => new TypedValue(requireSize(bytes, 8).readDoubleBE(), { kind: 'double' })
     case 'uuid':
       return uuidOf
     case 'json-schema':
@@ -232,7 +232,7 @@ async function builtIn(
   }
 }
 
-function sized(bytes: Buffer, size: number): Buffer {
+function requireSize(bytes: Buffer, size: number): Buffer {
   if (bytes.length === size) return bytes
   throw new InvalidInputError(`it has ${bytes.length} bytes, not ${size}`)
 }

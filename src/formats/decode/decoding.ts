@@ -7,7 +7,7 @@ import { basename } from 'node:path'
 import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import {
   findBinaryKeys,
   findDeclaredType,
@@ -18,13 +18,13 @@ import {
 import { decoderOf, findDecoderModule } from './decoder.ts'
 import { namesSchema } from './schema-ids.ts'
 import { decoderHint, keepsText } from './decoder-hint.ts'
-import { DecoderFindings } from './findings.ts'
+import { DecoderCache } from './findings.ts'
 import { withImpliedDecoders } from './implied-decoders.ts'
 import { keyIdentityOf } from './key-identity.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
-import type { Decoders } from './record-decoder.ts'
-import { findTableSources } from './table-source.ts'
+import type { PartitionDecoders } from './record-decoder.ts'
+import { findDebeziumTableWrapper } from './table-source.ts'
 import { truncationCheck } from './truncations.ts'
 
 /**
@@ -99,14 +99,14 @@ type Part = 'key' | 'value'
  */
 export interface TypedDecoding extends Decoding {
   /** @param stored the partitions with all their records, before any selection */
-  readonly declaredTypes: (stored: readonly RecordSource[]) => FindDeclaredType
+  readonly declaredTypes: (stored: readonly PartitionSource[]) => FindDeclaredType
 }
 
 /**
  * Returns the decoders for a partition. They depend on the partition because its schemas may be
  * stored beside it.
  */
-export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => Decoders
+export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => PartitionDecoders
 
 /**
  * Loads the decoders that the options name, or returns undefined if they name none. Throws
@@ -116,12 +116,12 @@ export function loadDecoders(
   options: DecodingOptions,
   onNote: (text: string) => void,
 ): Promise<DecodersOf | undefined> {
-  return decodersWith(options, new DecoderFindings(onNote))
+  return decodersWith(options, new DecoderCache(onNote))
 }
 
 function factoryOf(
   options: DecodingOptions,
-  findings: DecoderFindings,
+  cache: DecoderCache,
   part: string,
   name: string | undefined,
 ): Promise<DecoderFactory> | undefined {
@@ -133,19 +133,19 @@ function factoryOf(
     registry: schemaRegistry,
     loginFile,
     loginFlag: options.loginFlag,
-    findings: findings.of(part),
+    cache: cache.of(part),
   })
 }
 
 async function decodersWith(
   options: DecodingOptions,
-  findings: DecoderFindings,
+  cache: DecoderCache,
 ): Promise<(DecodersOf & Record<Part, DecoderFactory | undefined>) | undefined> {
-  const key = await factoryOf(options, findings, 'key', options.keyDecoder)
-  const value = await factoryOf(options, findings, 'value', options.valueDecoder)
+  const key = await factoryOf(options, cache, 'key', options.keyDecoder)
+  const value = await factoryOf(options, cache, 'value', options.valueDecoder)
   const headers: [string, DecoderFactory][] = []
   for (const [name, decoder] of Object.entries(options.headerDecoders ?? {})) {
-    const factory = await factoryOf(options, findings, `header ${name}`, decoder)
+    const factory = await factoryOf(options, cache, `header ${name}`, decoder)
     if (factory !== undefined) headers.push([name, factory])
   }
   if (key === undefined && value === undefined && headers.length === 0) return undefined
@@ -192,15 +192,15 @@ export function decodingOf(
   options: DecodingOptions,
   onNote: (text: string) => void,
 ): Promise<TypedDecoding> {
-  return decodingWith(options, new DecoderFindings(onNote))
+  return decodingWith(options, new DecoderCache(onNote))
 }
 
 /**
  * Recreates the decoding in a worker thread, from the options and the cached state that the main
  * thread has sent.
  */
-export function copiedDecoding({ options, findings }: DecodingMessage): Promise<Decoding> {
-  return decodingWith(options, new DecoderFindings(undefined, findings))
+export function workerDecoding({ options, cache }: DecodingMessage): Promise<Decoding> {
+  return decodingWith(options, new DecoderCache(undefined, cache))
 }
 
 /** Returns the paths of the user's decoder modules. */
@@ -214,26 +214,21 @@ export function decoderModules({
     .flatMap((name) => findDecoderModule(name) ?? [])
 }
 
-async function decodingWith(
-  options: DecodingOptions,
-  findings: DecoderFindings,
-): Promise<TypedDecoding> {
-  const decodersOf = await decodersWith(options, findings)
+async function decodingWith(options: DecodingOptions, cache: DecoderCache): Promise<TypedDecoding> {
+  const decodersOf = await decodersWith(options, cache)
   const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry } =
     options
   const plain = { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry }
-  const withDecoded = (part: Part) => (source: RecordSource) =>
+  const withDecoded = (part: Part) => (source: PartitionSource) =>
     decodedSource(source, { [part]: decodersOf?.(source)[part] }, { needsKeys: true })
   const hasKeySchemas = readsSchemas(keyDecoder) || decoderModules({ keyDecoder }).length > 0
   return {
     message:
-      decoderModules(options).length > 0
-        ? undefined
-        : { options: plain, findings: findings.entries },
+      decoderModules(options).length > 0 ? undefined : { options: plain, cache: cache.entries },
     keyDecoder,
     decoded: (sources) =>
       decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
-    withoutDeleted: findTableSources(valueDecoder, findings.note),
+    withoutDeleted: findDebeziumTableWrapper(valueDecoder, cache.note),
     newTableCheck:
       String(valueDecoder).toLowerCase() === 'debezium'
         ? () => truncationCheck(withDecoded('value'))
@@ -246,19 +241,19 @@ async function decodingWith(
       : undefined,
     declaredTypes:
       (stored) =>
-      async ({ met, needsOtherValues }) => {
-        const [name, factory] = [options[`${met.part}Decoder`], decodersOf?.[met.part]]
-        if (!name || !factory) return met.part === 'key' ? findBinaryKeys(stored) : undefined
-        const aside = async (): ReturnType<PartDecoder['aside']> =>
-          factoryOf(options, findings.aside(), met.part, name)
+      async ({ seen, needsOtherValues }) => {
+        const [name, factory] = [options[`${seen.part}Decoder`], decodersOf?.[seen.part]]
+        if (!name || !factory) return seen.part === 'key' ? findBinaryKeys(stored) : undefined
+        const createSilent = async (): ReturnType<PartDecoder['createSilent']> =>
+          factoryOf(options, cache.silentCopy(), seen.part, name)
         // The type of plain JSON, or of a module's results, can only be inferred from values.
         const mayDeclare = findDecoderModule(name) === undefined && !/^json$/i.test(name)
-        const decoder = { factory, hasSchemas: readsSchemas(name), aside }
-        const declared = mayDeclare ? await findDeclaredType(stored, decoder, met) : undefined
+        const decoder = { factory, hasSchemas: readsSchemas(name), createSilent }
+        const declared = mayDeclare ? await findDeclaredType(stored, decoder, seen) : undefined
         // `json-schema` may find no schema, and then reads plain JSON.
         const lacksSchema = !mayDeclare || (declared === undefined && decoder.hasSchemas)
-        const other = lacksSchema && needsOtherValues ? await aside() : undefined
-        return other ? findTypeOfEnds(stored, other, met.part) : declared
+        const other = lacksSchema && needsOtherValues ? await createSilent() : undefined
+        return other ? findTypeOfEnds(stored, other, seen.part) : declared
       },
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }

@@ -16,7 +16,7 @@ export type NoteOnce = (text: string, kind?: string) => void
  * the main thread reads it. Only the main thread therefore loads schemas, asks a registry and
  * prints notes.
  */
-export class DecoderFindings {
+export class DecoderCache {
   readonly entries: Map<string, unknown>
   readonly #onNote: ((text: string) => void) | undefined
   readonly #prefix: string
@@ -41,23 +41,23 @@ export class DecoderFindings {
    * Returns a nested scope for one decoder or schema, whose names cannot collide with those of
    * other scopes.
    */
-  of(name: string): DecoderFindings {
-    return new DecoderFindings(this.#onNote, this.entries, `${this.#prefix}${name}\n`)
+  of(name: string): DecoderCache {
+    return new DecoderCache(this.#onNote, this.entries, `${this.#prefix}${name}\n`)
   }
 
   /**
    * Returns an independent copy for decoding records that the user has not selected. It prints no
    * notes, and its new entries do not reach this cache.
    */
-  aside(): DecoderFindings {
-    return new DecoderFindings(() => undefined, new Map(this.entries), this.#prefix)
+  silentCopy(): DecoderCache {
+    return new DecoderCache(() => undefined, new Map(this.entries), this.#prefix)
   }
 
   /**
    * Returns the value that is cached under `name`, or else calls `find` and caches its result. An
    * undefined result is not cached.
    */
-  first<T>(name: string, find: () => T): T {
+  getOrAdd<T>(name: string, find: () => T): T {
     const key = this.#prefix + name
     const value = (this.entries.get(key) as T | undefined) ?? find()
     if (value !== undefined) this.entries.set(key, value)
@@ -69,7 +69,7 @@ export class DecoderFindings {
   }
 
   readonly note: NoteOnce = (text, kind = text) => {
-    this.first(kind, () => {
+    this.getOrAdd(kind, () => {
       this.#onNote?.(text)
       return true
     })
@@ -82,6 +82,6 @@ export class DecoderFindings {
   async schema(load: () => Promise<Schema>): Promise<Schema> {
     // The schema file may be a pipe, which can be read only once.
     const loaded = this.isCopy || this.has('schema') ? undefined : await load()
-    return this.first('schema', () => loaded ?? giveUp())
+    return this.getOrAdd('schema', () => loaded ?? giveUp())
   }
 }

@@ -1,4 +1,4 @@
-import { uuidText } from '../../base/bytes/uuid.ts'
+import { hyphenatedUuid } from '../../base/bytes/uuid.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RecordHeader } from '../../records/record.ts'
 
@@ -76,7 +76,7 @@ function idOf(bytes: Buffer): { readonly schema: string; readonly rest: Buffer }
     return { schema: String(bytes.readInt32BE(1)), rest: bytes.subarray(ID_BYTES) }
   }
   if (bytes[0] !== GUID_MAGIC || bytes.length < GUID_BYTES) return undefined
-  return { schema: uuidText(bytes.subarray(1, GUID_BYTES)), rest: bytes.subarray(GUID_BYTES) }
+  return { schema: hyphenatedUuid(bytes.subarray(1, GUID_BYTES)), rest: bytes.subarray(GUID_BYTES) }
 }
 
 export function isGuid(id: string): boolean {

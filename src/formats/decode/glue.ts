@@ -1,6 +1,6 @@
 import { constants } from 'node:buffer'
 import { inflateSync } from 'node:zlib'
-import { uuidText } from '../../base/bytes/uuid.ts'
+import { hyphenatedUuid } from '../../base/bytes/uuid.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { FramedBytes } from './framing.ts'
 
@@ -43,7 +43,12 @@ export function hasGlueHeader(bytes: Buffer): boolean {
 export function unframeGlue(whole: Buffer, limit: DecompressionLimit): FramedBytes {
   const data = whole.subarray(HEADER_BYTES)
   const bytes = whole[1] === ZLIB ? inflated(data, limit) : data
-  return { schema: uuidText(whole.subarray(2, HEADER_BYTES)), bytes, indexes: bytes, isGlue: true }
+  return {
+    schema: hyphenatedUuid(whole.subarray(2, HEADER_BYTES)),
+    bytes,
+    indexes: bytes,
+    isGlue: true,
+  }
 }
 
 function inflated(data: Buffer, limit: DecompressionLimit): Buffer {

@@ -2,7 +2,7 @@ import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import { decoderOfSchemas } from './schema-type.ts'
 
 /** The options of decoding that decide which decoders are used. */
-interface Given {
+interface DecoderChoices {
   readonly keyDecoder?: string | undefined
   readonly valueDecoder?: string | undefined
   readonly decoder?: string | undefined
@@ -17,7 +17,7 @@ interface Given {
  * decoder. `schemaRegistry` implies the decoder `schema` for both, unless the user has named a
  * decoder for values, or another decoder that uses schemas.
  */
-export function withImpliedDecoders<O extends Given>(options: O): O {
+export function withImpliedDecoders<O extends DecoderChoices>(options: O): O {
   const { keyDecoder, valueDecoder, decoder = 'auto', headerDecoders = {} } = options
   const isRegistryForAll =
     options.schemaRegistry !== undefined &&

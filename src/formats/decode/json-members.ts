@@ -1,4 +1,4 @@
-import { isAt } from '../../base/bytes/is-at.ts'
+import { hasBytesAt } from '../../base/bytes/is-at.ts'
 import { afterString, afterValue, QUOTE, stringAt } from '../../base/text/json-scan.ts'
 
 /** The start of a member that an object does not have. */
@@ -43,7 +43,7 @@ export class JsonMembers {
     for (let at = start + 1, last = -1; at < end - 1; at++) {
       let index: number | undefined = this.#following[last + 1] ?? 0
       const expected = this.#quotedNames[index]
-      if (expected !== undefined && isAt(bytes, at, expected)) at += expected.length
+      if (expected !== undefined && hasBytesAt(bytes, at, expected)) at += expected.length
       else {
         index = this.#indexes.get(stringAt(bytes, at, (at = afterString(bytes, at, end))))
         if (index === undefined) return false
@@ -61,9 +61,14 @@ export class JsonMembers {
  * Returns up to `maxCount` member names of the valid, compact JSON object in a range, in the order
  * that `JSON.parse` would give them.
  */
-export function namesAt(bytes: Buffer, start: number, end: number, most: number): string[] {
+export function memberNamesAt(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  maxCount: number,
+): string[] {
   const names = new Set<string>()
-  for (let at = start + 1; at < end && bytes[at] === QUOTE && names.size < most;) {
+  for (let at = start + 1; at < end && bytes[at] === QUOTE && names.size < maxCount;) {
     const nameEnd = afterString(bytes, at, end)
     names.add(stringAt(bytes, at, nameEnd))
     at = afterValue(bytes, nameEnd + 1, end) + 1

@@ -6,7 +6,7 @@ import { type JsonNode, memberOf } from '../../schema-types/json/parse.ts'
 import { type Json, JsonNumber } from '../../schema-types/json-tree.ts'
 import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import { type ColumnType, JSON_TYPE, NULL_TYPE, recordType, unifiedType } from './column-type.ts'
-import { MAX_DEPTH } from './json-type.ts'
+import { MAX_TYPE_DEPTH } from './json-type.ts'
 import type { SchemaFormat } from './subject-types.ts'
 
 const SCALARS = new Map<unknown, ColumnType>([
@@ -34,7 +34,7 @@ export const JSON_SCHEMA: SchemaFormat = {
 function typeOf(node: JsonNode, known: Map<JsonNode, ColumnType>, depth: number): ColumnType {
   const found = known.get(node)
   if (found !== undefined) return found
-  if (depth > MAX_DEPTH) return JSON_TYPE
+  if (depth > MAX_TYPE_DEPTH) return JSON_TYPE
   known.set(node, JSON_TYPE)
   const inner = (each: JsonNode): ColumnType => typeOf(each, known, depth + 1)
   const under = (keyword: string): ColumnType[] =>

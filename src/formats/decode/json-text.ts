@@ -9,7 +9,7 @@ import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { LETTER_N, QUOTE } from '../../base/text/json-scan.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
 import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
-import { LongNumber, parseJsonLossless } from './long-numbers.ts'
+import { LosslessNumber, parseJsonLossless } from './long-numbers.ts'
 
 /**
  * Returns a decoded value as one line of JSON. Integers keep all their digits, bytes become a
@@ -136,11 +136,11 @@ export function decodedBytesOf(
     return { text: json, json }
   }
   const json = LONE_SURROGATE.test(value) ? Buffer.from(jsonTextOf(value)) : 'text'
-  return { text: isText(bytes, value) ? bytes : Buffer.from(value), json }
+  return { text: equalsLargeAscii(bytes, value) ? bytes : Buffer.from(value), json }
 }
 
 /** Whether `bytes` are large, are ASCII and equal `text`. */
-function isText(bytes: Buffer, text: string): boolean {
+function equalsLargeAscii(bytes: Buffer, text: string): boolean {
   if (bytes.length < LARGE_BYTES || bytes.length !== text.length || !isAscii(bytes)) return false
   for (let at = 0; at < text.length; at += LARGE_BYTES) {
     if (text.slice(at, at + LARGE_BYTES) !== bytes.toString('latin1', at, at + LARGE_BYTES)) {
@@ -157,7 +157,7 @@ function objectText(value: object): string {
       ? JSON.stringify(bytes.toString())
       : `{"base64":"${bytes.toString('base64')}"}`
   }
-  if (value instanceof LongNumber) return value.text
+  if (value instanceof LosslessNumber) return value.text
   if (value instanceof Date) return JSON.stringify(value)
   if (Array.isArray(value)) return `[${value.map(jsonTextOf).join(',')}]`
   const entries: Iterable<[unknown, unknown]> =

@@ -22,11 +22,11 @@ import {
   MAX_FIELDS,
   NULL_TYPE,
   recordType,
-  type RecordType,
+  type RecordColumnType,
   typeOfValue,
   unifiedType,
 } from './column-type.ts'
-import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
+import { ABSENT, JsonMembers, memberNamesAt } from './json-members.ts'
 import { JsonValue } from './json-text.ts'
 import { losslessNumberOf } from './long-numbers.ts'
 
@@ -34,7 +34,7 @@ import { losslessNumberOf } from './long-numbers.ts'
  * The maximum depth of inferred types. Deeper values stay JSON, because each level uses stack
  * space, both here and in the programs that read the exported file.
  */
-export const MAX_DEPTH = 200
+export const MAX_TYPE_DEPTH = 200
 /**
  * The length up to which a fraction has at most 17 digits beside its point, so that a double holds
  * it.
@@ -44,7 +44,7 @@ const SHORT_NUMBER_BYTES = 18
 const STRING_TYPE = typeOfValue('')
 const BOOLEAN_TYPE = typeOfValue(true)
 const DOUBLE_TYPE = typeOfValue(0.5)
-const NO_FIELDS: RecordType = { kind: 'record', fields: new Map() }
+const NO_FIELDS: RecordColumnType = { kind: 'record', fields: new Map() }
 
 /** The fields of a record type as arrays, with the finder of their values in a JSON object. */
 interface Layout {
@@ -53,7 +53,7 @@ interface Layout {
   readonly members: JsonMembers
 }
 
-const layouts = new WeakMap<RecordType, Layout>()
+const layouts = new WeakMap<RecordColumnType, Layout>()
 
 /** Returns `known`, widened so that it also holds the result of a decoder without a schema. */
 export function typeWithValue(known: ColumnType, decoded: unknown): ColumnType {
@@ -74,7 +74,7 @@ export function typeWithJson(
   depth = 0,
 ): ColumnType {
   if (known.kind === 'json') return known
-  if (depth > MAX_DEPTH) return JSON_TYPE
+  if (depth > MAX_TYPE_DEPTH) return JSON_TYPE
   switch (bytes[start] ?? 0) {
     case LETTER_N:
       return known
@@ -117,7 +117,7 @@ function typeOfNumberAt(known: ColumnType, bytes: Buffer, start: number, end: nu
 }
 
 function typeWithObject(
-  known: RecordType,
+  known: RecordColumnType,
   bytes: Buffer,
   start: number,
   end: number,
@@ -127,7 +127,7 @@ function typeWithObject(
   let fields: Map<string, ColumnType> | undefined
   if (!members.find(bytes, start, end)) {
     fields = new Map(known.fields)
-    for (const name of namesAt(bytes, start, end, MAX_FIELDS + 1)) {
+    for (const name of memberNamesAt(bytes, start, end, MAX_FIELDS + 1)) {
       if (!fields.has(name)) fields.set(name, NULL_TYPE)
     }
     return typeWithJson(recordType(fields), bytes, start, end, depth)
@@ -145,7 +145,7 @@ function typeWithObject(
   return wider
 }
 
-function layoutOf(type: RecordType, members?: JsonMembers): Layout {
+function layoutOf(type: RecordColumnType, members?: JsonMembers): Layout {
   let layout = layouts.get(type)
   if (layout === undefined) {
     const names = [...type.fields.keys()]

@@ -13,11 +13,11 @@ const DOUBLE_DIGITS = 17
  * Matches JSON without whitespace that may contain a {@link LosslessNumber} or an integer beyond
  * 2^53. It may match other JSON too.
  */
-const MAY_BE_LONG =
+const MAY_LOSE_DIGITS =
   /(?:^|[:,[])-?(?:\d{16}|[1-9][\d.]{18}|0\.0{17}|0\.0*[1-9]\d{17}|[\d.]+[eE][+-]?\d{3})/
 
 /** A JSON number that a double would change, kept as its original text. */
-export class LongNumber {
+export class LosslessNumber {
   readonly text: string
 
   constructor(text: string) {
@@ -29,13 +29,15 @@ export class LongNumber {
  * Parses a JSON number without loss. `packages/loops/json-columns.c` must leave every number that
  * becomes a {@link LosslessNumber} to TypeScript.
  */
-export function losslessNumberOf(text: string): number | bigint | LongNumber {
+export function losslessNumberOf(text: string): number | bigint | LosslessNumber {
   const number = exactIntegerOf(text)
   if (typeof number === 'bigint') return number
   if (text.length <= DOUBLE_DIGITS && number !== 0 && Number.isFinite(number)) return number
   const digits = text.replace(/^[-0.]+|\.|e.*/gi, '')
   const isOutOfRange = !Number.isFinite(number) || (number === 0 && digits !== '')
-  return isOutOfRange || /[1-9]/.test(digits.slice(DOUBLE_DIGITS)) ? new LongNumber(text) : number
+  return isOutOfRange || /[1-9]/.test(digits.slice(DOUBLE_DIGITS))
+    ? new LosslessNumber(text)
+    : number
 }
 
 /**
@@ -43,5 +45,5 @@ export function losslessNumberOf(text: string): number | bigint | LongNumber {
  * SyntaxError.
  */
 export function parseJsonLossless(text: string): unknown {
-  return MAY_BE_LONG.test(text) ? parseJsonWith(text, losslessNumberOf) : JSON.parse(text)
+  return MAY_LOSE_DIGITS.test(text) ? parseJsonWith(text, losslessNumberOf) : JSON.parse(text)
 }

@@ -5,7 +5,7 @@ import { type ColumnType, TypedValue } from './column-type.ts'
  * Collects the schema ids, column types and Protobuf message names of a sample of decoded keys or
  * values. An export chooses its columns with them (formats/decode/declared-types.ts).
  */
-export class MetSchemas {
+export class SeenSchemas {
   readonly part: 'key' | 'value'
   /** Whether at least one key or value of the sample was decoded. */
   hasRecords = false
@@ -26,7 +26,7 @@ export class MetSchemas {
     this.part = part
   }
 
-  addAll({ ids, types, messages }: MetSchemas): void {
+  addAll({ ids, types, messages }: SeenSchemas): void {
     for (const id of ids) this.ids.add(id)
     for (const type of types) this.types.add(type)
     for (const name of messages) this.messages.add(name)

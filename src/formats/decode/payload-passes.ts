@@ -25,7 +25,7 @@ import {
   ZERO,
 } from '../../base/text/json-scan.ts'
 import { scaledText } from './decimal-text.ts'
-import type { Pass, PayloadPrinter, PrintedType } from './payload-printer.ts'
+import type { FastPath, PayloadPrinter, PrintedType } from './payload-printer.ts'
 
 const SLASH = 0x2f
 const PADDING = 0x3d
@@ -44,7 +44,7 @@ const BASE64_DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
 const SCALE_HEAD = Buffer.from('{"scale":')
 const VALUE_HEAD = Buffer.from(',"value":')
 
-export const passBoolean: Pass = (bytes, start) =>
+export const printBoolean: FastPath = (bytes, start) =>
   bytes[start] === LETTER_T || bytes[start] === LETTER_F
     ? afterValue(bytes, start, bytes.length)
     : NOT_JSON
@@ -53,7 +53,7 @@ export const passBoolean: Pass = (bytes, start) =>
  * Accepts a string that `JSON.stringify` would print the same way. That holds for every escape
  * except `\/` and most `\u`.
  */
-export const passString: Pass = (bytes, start) => {
+export const printString: FastPath = (bytes, start) => {
   if (bytes[start] !== QUOTE) return NOT_JSON
   let hasEscape = false
   for (let at = start + 1; at < bytes.length; at++) {
@@ -73,7 +73,7 @@ export const passString: Pass = (bytes, start) => {
  * @param largest the largest value of the type. A number of the same length is left to the parser
  * unless its first digit is lower.
  */
-export function integerPass(largest: string): Pass {
+export function integerFastPath(largest: string): FastPath {
   return (bytes, start) => {
     const first = bytes[start] === MINUS ? start + 1 : start
     const end = afterDigits(bytes, first, bytes.length)
@@ -83,11 +83,11 @@ export function integerPass(largest: string): Pass {
   }
 }
 
-export function listPass(item: PrintedType): Pass {
+export function listFastPath(item: PrintedType): FastPath {
   return (bytes, start, printer) => {
     if (bytes[start] !== OPEN_LIST) return NOT_JSON
     let at = start
-    do at = printer.after(item, bytes, at + 1)
+    do at = printer.printValue(item, bytes, at + 1)
     while (at !== NOT_JSON && bytes[at] === COMMA)
     return at !== NOT_JSON && bytes[at] === CLOSE_LIST ? at + 1 : NOT_JSON
   }
@@ -97,7 +97,7 @@ export function listPass(item: PrintedType): Pass {
  * Returns the fast path of a struct whose fields are all present and in the order of the schema, as
  * the converter writes them. An empty struct has none.
  */
-export function structPass(types: ReadonlyMap<string, PrintedType>): Pass | undefined {
+export function structFastPath(types: ReadonlyMap<string, PrintedType>): FastPath | undefined {
   if (types.size === 0) return undefined
   // A JavaScript object puts names that are integers first, and the output must have the same order
   // as that of a parsed value.
@@ -109,7 +109,7 @@ export function structPass(types: ReadonlyMap<string, PrintedType>): Pass | unde
     let at = start
     for (const { head, type } of fields) {
       if ((at = afterHead(head, bytes, at)) === NOT_JSON) return NOT_JSON
-      if ((at = printer.after(type, bytes, at)) === NOT_JSON) return NOT_JSON
+      if ((at = printer.printValue(type, bytes, at)) === NOT_JSON) return NOT_JSON
     }
     return bytes[at] === CLOSE_OBJECT ? at + 1 : NOT_JSON
   }
@@ -133,7 +133,7 @@ function findPoint(bytes: Buffer, start: number, end: number): number | undefine
   return bytes[first] === ZERO && bytes[point + 1] === ZERO ? undefined : point
 }
 
-export const passFloat: Pass = (bytes, start) => {
+export const printFloat: FastPath = (bytes, start) => {
   const end = afterValue(bytes, start, bytes.length)
   if (findPoint(bytes, start, end) === undefined || bytes[end - 1] === ZERO) return NOT_JSON
   if (end - start <= DOUBLE_DIGITS + 1) return end
@@ -145,7 +145,7 @@ export const passFloat: Pass = (bytes, start) => {
  * Returns the fast path of a decimal, which prints it as a string. It accepts a small value in
  * base64, or a number with exactly `scale` digits after the point.
  */
-export function decimalPass(scale: number): Pass {
+export function decimalFastPath(scale: number): FastPath {
   return (bytes, start, printer) => {
     const end = afterValue(bytes, start, bytes.length)
     if (bytes[start] === QUOTE)
@@ -158,7 +158,7 @@ export function decimalPass(scale: number): Pass {
   }
 }
 
-export const passVariableDecimal: Pass = (bytes, start, printer) => {
+export const printVariableDecimal: FastPath = (bytes, start, printer) => {
   const digit = afterHead(SCALE_HEAD, bytes, start)
   const scale = (bytes[digit] ?? 0) - ZERO
   const value = scale >= 0 && scale <= 9 ? afterHead(VALUE_HEAD, bytes, digit + 1) : NOT_JSON

@@ -9,7 +9,7 @@ const SHARED_BYTES = 12 * 1024
  * Prints a value in its usual spelling without parsing it, usually by just skipping it. Returns the
  * position after the value, or `NOT_JSON` for any other spelling.
  */
-export type Pass = (bytes: Buffer, start: number, printer: PayloadPrinter) => number
+export type FastPath = (bytes: Buffer, start: number, printer: PayloadPrinter) => number
 
 /**
  * The two ways to handle a value of one type of Connect. `fastPath` is tried first, and `read` is
@@ -21,7 +21,7 @@ export interface PrintedType {
    * would round longs and decimals.
    */
   readonly read: (json: Buffer) => unknown
-  readonly pass?: Pass | undefined
+  readonly fastPath?: FastPath | undefined
 }
 
 /**
@@ -45,18 +45,18 @@ export class PayloadPrinter {
     const before = this.#out.length
     this.#bytes = bytes
     this.#copied = start
-    if (this.after(type, bytes, start) !== end) return undefined
+    if (this.printValue(type, bytes, start) !== end) return undefined
     return this.#copied === start
       ? bytes.subarray(start, end)
       : this.replace(end, end).since(before)
   }
 
   /** Prints the value at `start`, and returns the position after it, or `NOT_JSON`. */
-  after(type: PrintedType, bytes: Buffer, start: number): number {
+  printValue(type: PrintedType, bytes: Buffer, start: number): number {
     if (bytes[start] === LETTER_N) return afterValue(bytes, start, bytes.length)
     const copied = this.#copied
     const { length } = this.#out
-    let end = type.pass?.(bytes, start, this) ?? NOT_JSON
+    let end = type.fastPath?.(bytes, start, this) ?? NOT_JSON
     if (end !== NOT_JSON) return end
     takePassedBlank()
     end = afterValue(bytes, start, bytes.length)

@@ -3,32 +3,32 @@
  * schema, and a rule says by which prefix or header the records of a plan are recognized
  * (formats/decode/plan.ts). Rules are learned from the records that were decoded in TypeScript.
  */
-import { isAt } from '../../base/bytes/is-at.ts'
+import { hasBytesAt } from '../../base/bytes/is-at.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import { ID_BYTES, SCHEMA_HEADERS, unframe } from './framing.ts'
 import { LOWEST_TAG } from './protobuf-indexes.ts'
-import { type FindPlanUse, type Plan, PlannedValue, type PlanUse } from './plan.ts'
+import { type FindPlanRule, type Plan, PlannedValue, type PlanRule } from './plan.ts'
 import { schemaIdJson } from './schema-ids.ts'
 
 type Part = 'key' | 'value'
 
 /** The maximum number of rules. They are searched for each row, so only the newest are kept. */
-const MAX_USES = 256
+const MAX_RULES = 256
 /** The first bytes of Confluent's schema id and of AWS Glue's header. */
 const MAGIC_BYTES: readonly unknown[] = [0, 3]
 const NO_BYTES = Buffer.alloc(0)
 
 /** Returns the `findPlanRule` of a decoder that uses one plan for all keys or values. */
-export function alwaysPlan(plan: Plan): FindPlanUse {
-  const use = { plan, prefix: NO_BYTES }
-  return () => use
+export function alwaysPlan(plan: Plan): FindPlanRule {
+  const rule = { plan, prefix: NO_BYTES }
+  return () => rule
 }
 
 /** The `findPlanRule` of Avro and Protobuf, whose decoded values carry their plan. */
-export const planOfSchema: FindPlanUse = (decoded, bytes, headers, part) =>
+export const planOfSchema: FindPlanRule = (decoded, bytes, headers, part) =>
   decoded instanceof PlannedValue
-    ? findFramedUse(decoded.plan, bytes.length - decoded.size, bytes, headers, part)
+    ? findFramedRule(decoded.plan, bytes.length - decoded.size, bytes, headers, part)
     : undefined
 
 /**
@@ -38,13 +38,13 @@ export const planOfSchema: FindPlanUse = (decoded, bytes, headers, part) =>
  *
  * @param size the number of bytes that the decoder has skipped at the start
  */
-export function findFramedUse(
+export function findFramedRule(
   plan: Plan,
   size: number,
   bytes: Buffer,
   headers: readonly RecordHeader[],
   part: Part,
-): PlanUse | undefined {
+): PlanRule | undefined {
   const header = headers.findLast(({ key }) => key.equals(SCHEMA_HEADERS[part]))?.value ?? null
   const withId = (): Plan => ({
     ...plan,
@@ -71,23 +71,23 @@ export function findFramedUse(
  */
 export class PlanChoice {
   readonly #part: Part
-  readonly #findUse: FindPlanUse
-  readonly #name: Buffer
-  readonly #uses: PlanUse[] = []
+  readonly #findRule: FindPlanRule
+  readonly #headerName: Buffer
+  readonly #rules: PlanRule[] = []
   #headerStart = 0
   #headerLength = -1
 
   /**
    * @param nameJson the member that names the decoder in the JSON of records that name no schema
    */
-  constructor(part: Part, findUse: FindPlanUse, nameJson?: string) {
+  constructor(part: Part, findRule: FindPlanRule, nameJson?: string) {
     this.#part = part
-    this.#findUse = (...found) => {
-      const use = findUse(...found)
-      if (use === undefined || nameJson === undefined) return use
-      return { ...use, plan: { ...use.plan, idJson: use.plan.idJson ?? nameJson } }
+    this.#findRule = (...found) => {
+      const rule = findRule(...found)
+      if (rule === undefined || nameJson === undefined) return rule
+      return { ...rule, plan: { ...rule.plan, idJson: rule.plan.idJson ?? nameJson } }
     }
-    this.#name = SCHEMA_HEADERS[part]
+    this.#headerName = SCHEMA_HEADERS[part]
   }
 
   /**
@@ -99,29 +99,29 @@ export class PlanChoice {
     const bytes = decoded === undefined ? null : table[part](row)
     const start = part === 'key' ? table.keyStart(row) : table.valueStart(row)
     if (bytes === null || this.find(table, row, start, bytes.length) !== undefined) return
-    const use = this.#findUse(decoded, bytes, table.headers(row), part)
-    if (use !== undefined && this.#uses.unshift(use) > MAX_USES) this.#uses.pop()
+    const rule = this.#findRule(decoded, bytes, table.headers(row), part)
+    if (rule !== undefined && this.#rules.unshift(rule) > MAX_RULES) this.#rules.pop()
   }
 
   /**
    * Returns the rule for a row's key or value, which lies at `start` in the table's bytes, or
    * undefined if none matches.
    */
-  find(table: RecordTable, row: number, start: number, length: number): PlanUse | undefined {
+  find(table: RecordTable, row: number, start: number, length: number): PlanRule | undefined {
     const { bytes } = table
-    const [first] = this.#uses
+    const [first] = this.#rules
     if (first?.header === undefined) return first
     this.#headerLength = -1
     table.visitHeaders(row, this.#visitHeader)
-    for (const use of this.#uses) {
-      const { header, prefix } = use
+    for (const rule of this.#rules) {
+      const { header, prefix } = rule
       if (this.#headerLength !== (header?.length ?? -1)) continue
       const fits = header
-        ? isAt(bytes, this.#headerStart, header)
+        ? hasBytesAt(bytes, this.#headerStart, header)
         : prefix.length > 0
-          ? prefix.length <= length && isAt(bytes, start, prefix)
+          ? prefix.length <= length && hasBytesAt(bytes, start, prefix)
           : length === 0 || !MAGIC_BYTES.includes(bytes[start])
-      if (fits) return use
+      if (fits) return rule
     }
     return undefined
   }
@@ -133,7 +133,8 @@ export class PlanChoice {
     start: number,
     length: number,
   ): void => {
-    if (keyLength !== this.#name.length || !isAt(bytes, keyStart, this.#name)) return
+    if (keyLength !== this.#headerName.length || !hasBytesAt(bytes, keyStart, this.#headerName))
+      return
     this.#headerStart = start
     this.#headerLength = length
   }

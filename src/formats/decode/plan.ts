@@ -16,7 +16,7 @@ import { type ColumnType, TypedValue } from './column-type.ts'
  * Protobuf's `sint32` and `sint64`, which have the same encoding. The `whole` kinds read an entire
  * key or value that has no schema.
  */
-export const KINDS = [
+export const PLAN_NODE_KINDS = [
   ...(['other', 'null', 'bool', 'float', 'double', 'string', 'text', 'bytes', 'decimal'] as const),
   ...(['enum', 'union', 'array', 'map', 'record', 'sint32', 'sint64', 'int32', 'int64'] as const),
   ...(['uint32', 'uint64', 'fixed32', 'sfixed32', 'fixed64', 'sfixed64', 'numbered enum'] as const),
@@ -38,7 +38,7 @@ export const LABELS = ['optional', 'required', 'repeated', 'entries'] as const
 
 /** The instructions for one type or field: how the loop reads it, and what it prints around it. */
 export interface PlanNode {
-  readonly kind: (typeof KINDS)[number]
+  readonly kind: (typeof PLAN_NODE_KINDS)[number]
   /**
    * The node's fields, branches, symbols or item. All uses of a named type share one list, so a
    * recursive type forms a cycle.
@@ -61,10 +61,10 @@ export interface PlanNode {
 }
 
 /** The node of a type that the loop cannot decode. */
-export const OTHER: PlanNode = { kind: 'other' }
+export const UNSUPPORTED_NODE: PlanNode = { kind: 'other' }
 
 export function symbolNode(symbol: string, number: number): PlanNode {
-  return { ...OTHER, name: JSON.stringify(symbol), number }
+  return { ...UNSUPPORTED_NODE, name: JSON.stringify(symbol), number }
 }
 
 /** How the loop decodes a whole key or value. */
@@ -105,7 +105,7 @@ export class PlannedValue extends TypedValue {
 }
 
 /** A rule that recognizes the keys or values to which a plan applies. */
-export interface PlanUse {
+export interface PlanRule {
   readonly plan: Plan
   /** The bytes with which a matching key or value begins. The plan reads the bytes after them. */
   readonly prefix: Buffer
@@ -120,9 +120,9 @@ export interface PlanUse {
  * Derives a rule from a key or value that a decoder has read, so that the loop can decode similar
  * ones. Returns undefined if the loop must not.
  */
-export type FindPlanUse = (
+export type FindPlanRule = (
   decoded: unknown,
   bytes: Buffer,
   headers: readonly RecordHeader[],
   part: 'key' | 'value',
-) => PlanUse | undefined
+) => PlanRule | undefined

@@ -7,7 +7,7 @@ import type { NoteOnce } from './findings.ts'
 import type { FramedBytes } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { LOWEST_TAG, readIndexes } from './protobuf-indexes.ts'
-import { nameOf, type ProtobufMessages } from './protobuf-messages.ts'
+import { messageNameOf, type ProtobufMessages } from './protobuf-messages.ts'
 
 /**
  * The indexes of a message: its position in the file, and then its position within each enclosing
@@ -53,7 +53,7 @@ export async function framedProtobufDecoder(
     }
     if (guessed !== undefined) {
       onNote(
-        `records without message indexes are read as ${nameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,
+        `records without message indexes are read as ${messageNameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,
       )
     }
     guessed = undefined

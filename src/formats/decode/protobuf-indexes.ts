@@ -53,7 +53,10 @@ export function messagesOf(text: string): MessageNode[] {
  *
  * @returns at most two names, of which the one according to the descriptor comes first
  */
-export function namesAt(messages: readonly MessageNode[], path: readonly number[]): string[] {
+export function messageNamesAt(
+  messages: readonly MessageNode[],
+  path: readonly number[],
+): string[] {
   const nameAt = (countsEntries: boolean): string | undefined => {
     const names: string[] = []
     let nested = messages

@@ -1,10 +1,10 @@
 import type protobuf from 'protobufjs'
 import { protobufRoot } from '../../schema-types/protobuf/root.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { indexesByName, type MessageNode, messagesOf, namesAt } from './protobuf-indexes.ts'
+import { indexesByName, type MessageNode, messagesOf, messageNamesAt } from './protobuf-indexes.ts'
 
 /** Returns the full name of a message as users write it, without the leading dot. */
-export function nameOf(type: protobuf.Type): string {
+export function messageNameOf(type: protobuf.Type): string {
   return type.fullName.slice(1)
 }
 
@@ -55,7 +55,9 @@ export class ProtobufMessages {
 
   /** Returns the messages that the indexes can stand for, as {@link messageNamesAt} finds them. */
   at(path: readonly number[]): protobuf.Type[] {
-    return namesAt(this.#nodes, path).map((name) => this.root.lookupType(`${this.#prefix}.${name}`))
+    return messageNamesAt(this.#nodes, path).map((name) =>
+      this.root.lookupType(`${this.#prefix}.${name}`),
+    )
   }
 
   /**
@@ -85,7 +87,7 @@ export class ProtobufMessages {
       .sort(([, a], [, b]) => a.length - b.length)
     if (first !== undefined && first[1].length === second?.[1].length) {
       onNote?.(
-        `#${name} is taken for ${nameOf(first[0])}, but may also mean ${nameOf(second[0])}; a full name decides`,
+        `#${name} is taken for ${messageNameOf(first[0])}, but may also mean ${messageNameOf(second[0])}; a full name decides`,
       )
     }
     return first?.[0]

@@ -1,11 +1,11 @@
 import type protobuf from 'protobufjs'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import { jsonTextOf } from './json-text.ts'
-import { OTHER, type PlanNode, symbolNode } from './plan.ts'
+import { UNSUPPORTED_NODE, type PlanNode, symbolNode } from './plan.ts'
 import { protobufValue } from './protobuf-value.ts'
 
 /** Protobuf's wire type of length-delimited fields. */
-const WITH_LENGTH = 2
+const LENGTH_DELIMITED = 2
 
 /**
  * Compiles a message to a plan (formats/decode/plan.ts), with which WebAssembly prints the same
@@ -20,10 +20,11 @@ export function protobufPlan(
 ): PlanNode {
   const found = known.get(type)
   if (found !== undefined) return found
-  if (type.fullName === CONFLUENT_DECIMAL) return { kind: 'decimal message', wire: WITH_LENGTH }
-  if (type.fieldsArray.some(isUnusual)) return OTHER
+  if (type.fullName === CONFLUENT_DECIMAL)
+    return { kind: 'decimal message', wire: LENGTH_DELIMITED }
+  if (type.fieldsArray.some(isUnusual)) return UNSUPPORTED_NODE
   const inner: PlanNode[] = []
-  const message: PlanNode = { kind: 'message', wire: WITH_LENGTH, inner }
+  const message: PlanNode = { kind: 'message', wire: LENGTH_DELIMITED, inner }
   known.set(type, message)
   const scalar = (kind: string): PlanNode => {
     const name = kind as keyof typeof library.types.basic
@@ -42,7 +43,12 @@ export function protobufPlan(
     const item = itemOf(field)
     inner.push({
       ...(field instanceof library.MapField
-        ? { ...OTHER, label: 'entries', wire: WITH_LENGTH, inner: [scalar(field.keyType), item] }
+        ? {
+            ...UNSUPPORTED_NODE,
+            label: 'entries',
+            wire: LENGTH_DELIMITED,
+            inner: [scalar(field.keyType), item],
+          }
         : { ...item, label: repeated ? 'repeated' : required ? 'required' : 'optional' }),
       name,
       unset: unset.has(field.name) ? `${name}${jsonTextOf(unset.get(field.name))},` : '',

@@ -1,7 +1,7 @@
 import type protobuf from 'protobufjs'
 import { shortestFloat } from './shortest-float.ts'
 
-const correctedTypes = new WeakSet<protobuf.Type>()
+const patchedTypes = new WeakSet<protobuf.Type>()
 
 /**
  * Converts a decoded message to a plain object. An unset field gets its default only if the field
@@ -9,7 +9,7 @@ const correctedTypes = new WeakSet<protobuf.Type>()
  * outside a oneof is null, and any other unset field is absent.
  */
 export function protobufValue(type: protobuf.Type, message: protobuf.Message): object {
-  correct(type)
+  patchToObject(type)
   return type.toObject(message, { longs: BigInt, enums: String, defaults: true })
 }
 
@@ -40,14 +40,14 @@ export function findUnknownField(
  * editions. It converts each nested message with the `toObject` of that message's type, so each
  * must be wrapped.
  */
-function correct(type: protobuf.Type): void {
-  if (correctedTypes.has(type)) return
-  correctedTypes.add(type)
+function patchToObject(type: protobuf.Type): void {
+  if (patchedTypes.has(type)) return
+  patchedTypes.add(type)
   const toObject = type.setup().toObject.bind(type)
   const floats = type.fieldsArray.filter((field) => field.type === 'float')
   const withPresence: string[] = []
   for (const { name, resolvedType, hasPresence } of type.fieldsArray) {
-    if (resolvedType !== null && 'fieldsArray' in resolvedType) correct(resolvedType)
+    if (resolvedType !== null && 'fieldsArray' in resolvedType) patchToObject(resolvedType)
     else if (hasPresence) withPresence.push(name)
   }
   if (floats.length + withPresence.length === 0) return

@@ -11,7 +11,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
-import { findMessage, isOutermost, nameOf, ProtobufMessages } from './protobuf-messages.ts'
+import { findMessage, isOutermost, messageNameOf, ProtobufMessages } from './protobuf-messages.ts'
 import type { NoteOnce } from './findings.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import { protobufPlan } from './protobuf-plan.ts'
@@ -58,7 +58,7 @@ export async function protobufDecoder(
       throw new InvalidInputError(`the schema has no message with the indexes ${indexes}`)
     if (other !== undefined) {
       onNote?.(
-        `the message indexes ${indexes} are read as the message ${nameOf(type)}, but a serializer that normalizes schemas would mean ${nameOf(other)}; to choose that one, give the schema as FILE#${nameOf(other)}`,
+        `the message indexes ${indexes} are read as the message ${messageNameOf(type)}, but a serializer that normalizes schemas would mean ${messageNameOf(other)}; to choose that one, give the schema as FILE#${messageNameOf(other)}`,
       )
     }
     byPath.set(indexes, type)
@@ -133,13 +133,13 @@ function findTypeName(
   const printed = Object.keys(protobufValue(type, type.create()))
   const isClear =
     type === first && !others.some(({ fields }) => printed.every((name) => name in fields))
-  return isClear ? undefined : JSON.stringify(nameOf(type))
+  return isClear ? undefined : JSON.stringify(messageNameOf(type))
 }
 
 function unknownFieldNote(type: protobuf.Type, number: number): string {
   const name = type.fieldsById[number]?.name
   const what = name === undefined ? `the field number ${number}` : `a value of the field ${name}`
-  return `a record has ${what}, which is unknown to the schema of ${nameOf(type)}; decoded records lack such fields, so append would lose them`
+  return `a record has ${what}, which is unknown to the schema of ${messageNameOf(type)}; decoded records lack such fields, so append would lose them`
 }
 
 /**

@@ -16,7 +16,7 @@ import type { TypedValue } from './column-type.ts'
 import type { DecodedRecord } from './decoded-record.ts'
 import type { DecompressionLimit } from './glue.ts'
 import { decodedBytesOf } from './json-text.ts'
-import type { FindPlanUse } from './plan.ts'
+import type { FindPlanRule } from './plan.ts'
 import { NoSchemasError, SchemaRegistryError } from './registry-error.ts'
 import { namesSchema, schemaIdJson } from './schema-ids.ts'
 
@@ -40,11 +40,11 @@ export interface Decoder {
   /**
    * Present if WebAssembly can take over the decoding of similar records (formats/decode/plan.ts).
    */
-  readonly findPlanUse?: FindPlanUse | undefined
+  readonly findPlanRule?: FindPlanRule | undefined
 }
 
 /** The decoders of one partition. A part without a decoder stays as it is stored. */
-export interface Decoders {
+export interface PartitionDecoders {
   readonly key?: Decoder | undefined
   readonly value?: Decoder | undefined
   /** The decoders of headers, keyed by the header's name. */
@@ -55,13 +55,13 @@ export interface Decoders {
 
 type Part = DecoderContext['part']
 /** The promise of work that has to wait, or undefined if the work is done already. */
-export type Pending = Promise<void> | undefined
+export type PendingWork = Promise<void> | undefined
 
 /**
  * Calls `doSome` until it returns undefined, and awaits each promise that it returns. Work that
  * never waits creates no promise.
  */
-export function untilDone(doSome: () => Pending): Pending {
+export function untilDone(doSome: () => PendingWork): PendingWork {
   const first = doSome()
   return first?.then(async () => {
     for (let pending = doSome(); pending !== undefined; pending = doSome()) await pending
@@ -112,17 +112,21 @@ export interface RecordDecoderOptions {
  */
 export class RecordDecoder {
   readonly #source: PartitionName
-  readonly decoders: Decoders
+  readonly decoders: PartitionDecoders
   readonly #limit: DecompressionLimit
   readonly #options: RecordDecoderOptions
   /** The failures of the record that is being decoded. */
   readonly #failures: Failure[] = []
-  #problem: string | undefined
-  #isReported = false
+  #note: string | undefined
+  #isNoteReported = false
   #skipped: InvalidInputError | undefined
   #isSkippedReported = false
 
-  constructor(source: PartitionName, decoders: Decoders, options: RecordDecoderOptions = {}) {
+  constructor(
+    source: PartitionName,
+    decoders: PartitionDecoders,
+    options: RecordDecoderOptions = {},
+  ) {
     this.#source = source
     this.decoders = decoders
     this.#options = options
@@ -135,14 +139,14 @@ export class RecordDecoder {
     this.#limit.usedBytes = 0
   }
 
-  decode(record: DecodedRecord): Pending {
+  decode(record: DecodedRecord): PendingWork {
     const pending =
       this.#decode(record, 'key')?.then(() => this.#decode(record, 'value')) ??
       this.#decode(record, 'value')
     // Headers come last, because they can name the schemas of the key and the value.
     const all = this.decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
-    if (all !== undefined) return all.then(() => this.#judge(record))
-    this.#judge(record)
+    if (all !== undefined) return all.then(() => this.#handleFailures(record))
+    this.#handleFailures(record)
     return undefined
   }
 
@@ -151,9 +155,9 @@ export class RecordDecoder {
    * the result is undefined otherwise.
    */
   takeNote(): string | undefined {
-    if (this.#isReported) return undefined
-    this.#isReported = this.#problem !== undefined
-    return this.#problem
+    if (this.#isNoteReported) return undefined
+    this.#isNoteReported = this.#note !== undefined
+    return this.#note
   }
 
   /**
@@ -176,7 +180,7 @@ export class RecordDecoder {
     return bytes && (this.decoders[part]?.(bytes, context, this.#limit) as TypedValue).value
   }
 
-  #decode(record: DecodedRecord, part: Part): Pending {
+  #decode(record: DecodedRecord, part: Part): PendingWork {
     const decode = this.decoders[part]
     if (decode === undefined) return undefined
     const bytes = part === 'key' ? record.key : record.value
@@ -187,11 +191,13 @@ export class RecordDecoder {
       if (isPromiseLike(decoded)) {
         return Promise.resolve(decoded)
           .then((value) => record.replace(part, bytes, value, this.#idJsonOf(context)))
-          .catch((error: unknown) => this.#failed(record, part, error, namesSchema(bytes, context)))
+          .catch((error: unknown) =>
+            this.#recordFailure(record, part, error, namesSchema(bytes, context)),
+          )
       }
       record.replace(part, bytes, decoded, this.#idJsonOf(context))
     } catch (error) {
-      this.#failed(record, part, error, namesSchema(bytes, context))
+      this.#recordFailure(record, part, error, namesSchema(bytes, context))
     }
     return undefined
   }
@@ -200,7 +206,7 @@ export class RecordDecoder {
     return schemaIdJson(part, schemaId) ?? this.decoders.namesJson?.[part]
   }
 
-  async #decodeHeaders(record: DecodedRecord, before: Pending): Promise<void> {
+  async #decodeHeaders(record: DecodedRecord, before: PendingWork): Promise<void> {
     await before
     const headers = [...record.headers]
     for (const [index, { key, value }] of headers.entries()) {
@@ -211,13 +217,18 @@ export class RecordDecoder {
         const { text } = decodedBytesOf(await decode(value, context, this.#limit), value)
         headers[index] = { key, value: text, isDecoded: true }
       } catch (error) {
-        this.#failed(record, `header ${key.toString()}`, error, namesSchema(value, context))
+        this.#recordFailure(record, `header ${key.toString()}`, error, namesSchema(value, context))
       }
     }
     record.view.headers = headers
   }
 
-  #failed({ offset }: DecodedRecord, name: string, error: unknown, hasSchema: boolean): void {
+  #recordFailure(
+    { offset }: DecodedRecord,
+    name: string,
+    error: unknown,
+    hasSchema: boolean,
+  ): void {
     // These errors are not the record's fault, and a search that skipped the record would give a
     // wrong result.
     if (error instanceof SchemaRegistryError || error instanceof WrongRecordsError) throw error
@@ -237,7 +248,7 @@ export class RecordDecoder {
    * Turns the failures of a record into an error or a note, depending on whether the read needs the
    * parts that failed.
    */
-  #judge(record: DecodedRecord): void {
+  #handleFailures(record: DecodedRecord): void {
     const [first] = this.#failures
     if (first === undefined) return
     const failures = this.#failures.splice(0)
@@ -250,7 +261,7 @@ export class RecordDecoder {
     }
     const needed = filter && findNeeded(failures, record, filter)
     if (needed === undefined) {
-      this.#problem ??= `${first.what}, and is left as it is, as others may be: ${first.why}`
+      this.#note ??= `${first.what}, and is left as it is, as others may be: ${first.why}`
     } else if (skipsFailures === true) {
       this.#skipped ??= new InvalidInputError(
         `${needed.what}, so the filter may miss it, and others like it: ${needed.why}`,

@@ -47,7 +47,7 @@ function authorizationIn(file: string): string | undefined {
   throw new InvalidConfigError('basic.auth.user.info is not of the form USER:PASSWORD', { file })
 }
 
-function serverOf(url: string, ofFile: string | undefined): RegistryServer {
+function serverOf(url: string, fileAuthorization: string | undefined): RegistryServer {
   const { scheme = '', user, password = '', rest = '' } = WITH_LOGIN.exec(url)?.groups ?? {}
   const base = `${scheme}${rest.replace(/\/?$/, '/')}`
   if (!URL.canParse(base)) {
@@ -56,7 +56,9 @@ function serverOf(url: string, ofFile: string | undefined): RegistryServer {
     })
   }
   const authorization =
-    user === undefined ? ofFile : basicAuthorization(unescaped(user), unescaped(password))
+    user === undefined
+      ? fileAuthorization
+      : basicAuthorization(unescaped(user), unescaped(password))
   return { base, headers: { accept: MEDIA_TYPE, ...(authorization && { authorization }) } }
 }
 

@@ -47,7 +47,7 @@ interface RegistryOptions {
  *
  * @param urls the comma-separated URLs of the servers of one registry
  */
-export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSource {
+export function schemasInRegistry(urls: string, options: RegistryOptions = {}): SchemaSource {
   const registry = new Registry(urls, options)
   const byId: SchemaSource = async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
@@ -85,7 +85,7 @@ export class Registry {
    */
   #servers: readonly RegistryServer[]
   /** Whether a response has shown that the server is a schema registry. */
-  #isProven = false
+  #isConfirmedRegistry = false
 
   constructor(urls: string, options: RegistryOptions) {
     const { retryTimeoutMs = RETRY_TIMEOUT_MS, loginFile, loginFlag = '--command-config' } = options
@@ -142,7 +142,7 @@ export class Registry {
   ): Promise<T> {
     const { request, status, statusText, json } = await this.#send(path, body)
     if (status === 200 && typeof (json[member] ?? null) !== 'object') {
-      this.#isProven = true
+      this.#isConfirmedRegistry = true
       return json as T
     }
     const { origin, pathname } = request.url
@@ -157,9 +157,9 @@ export class Registry {
     // A registry reports a missing item in JSON, whereas a proxy or a web server does not.
     if (Object.keys(json).length > 0) {
       if (otherPath !== undefined) return this.ask<T>(otherPath, member)
-      this.#isProven ||=
+      this.#isConfirmedRegistry ||=
         OWN_ERROR_CODE.test(String(json['error_code'])) || (await this.#listsSubjects())
-      if (this.#isProven) throw new RegistryRefusal(message, status)
+      if (this.#isConfirmedRegistry) throw new RegistryRefusal(message, status)
     }
     throw new SchemaRegistryError(`there is no schema registry at this URL: ${message}`, {
       hint: 'check the host, the port and the path of --schema-registry',

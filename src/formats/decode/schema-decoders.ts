@@ -19,7 +19,7 @@ import { framedProtobufDecoder } from './protobuf-framing.ts'
 import { NoSchemasError } from './registry-error.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { secondIdCheck } from './schema-ids.ts'
-import { type DecoderOptions, type SchemaPlace, schemaPlaces } from './schema-places.ts'
+import { type DecoderOptions, type SchemaLocation, schemaLocations } from './schema-places.ts'
 import { schemaTypeOf } from './schema-type.ts'
 import { type SchemaFormat, subjectTypes } from './subject-types.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
@@ -52,34 +52,34 @@ export async function schemaDecoders(
     if (own === 'JSON') return ({ bytes }) => decodeJson(bytes)
     return own === 'AVRO' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
   }
-  const places = await schemaPlaces({ ...options, schema: path }, message)
-  const decoders = new Map<SchemaPlace, Decoder>()
-  const { given } = places
+  const locations = await schemaLocations({ ...options, schema: path }, message)
+  const decoders = new Map<SchemaLocation, Decoder>()
+  const { given } = locations
   if (given?.file !== undefined)
     decoders.set(given, await decoderOfFile(format ?? 'avro', given.file, given, compile))
   const decoderFor: DecoderFactory = (source) => {
-    const place = places.find(source)
-    if (place === undefined) {
+    const location = locations.find(source)
+    if (location === undefined) {
       throw new NoSchemasError(`the decoder ${dialect ?? format ?? 'schema'} needs a schema`, {
         hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
       })
     }
-    const decoder = decoders.get(place) ?? decoderWith(place, compile)
-    decoders.set(place, decoder)
-    return Object.assign(decoder, { findPlanUse: planOfSchema })
+    const decoder = decoders.get(location) ?? decoderById(location, compile)
+    decoders.set(location, decoder)
+    return Object.assign(decoder, { findPlanRule: planOfSchema })
   }
   const types: SchemaFormat = {
     type,
-    typesOf: async (found, met) => {
+    typesOf: async (found, seen) => {
       const own = type ?? schemaTypeOf(found)
-      if (own === 'AVRO') return [await lenient(found, (it) => avroColumnType(it, dialect))]
-      if (own === 'PROTOBUF') return protobufTypes(found, message, met.messages)
-      return (await import('./json-schema-type.ts')).JSON_SCHEMA.typesOf(found, met)
+      if (own === 'AVRO') return [await withLenientAvro(found, (it) => avroColumnType(it, dialect))]
+      if (own === 'PROTOBUF') return protobufTypes(found, message, seen.messages)
+      return (await import('./json-schema-type.ts')).JSON_SCHEMA.typesOf(found, seen)
     },
   }
   const typesOf: DecoderFactory['typesOf'] = async (source, subject) => {
-    const place = places.find(source)
-    return place && subjectTypes(place, subject, types)
+    const location = locations.find(source)
+    return location && subjectTypes(location, subject, types)
   }
   return Object.assign(decoderFor, { typesOf })
 }
@@ -88,7 +88,10 @@ export async function schemaDecoders(
  * Calls `use` with an Avro schema, and again with its normalized text if it is not strict JSON. An
  * Avro file may have comments, which a registry and `append` accept.
  */
-async function lenient<T>(schema: Schema, use: (schema: Schema) => T | Promise<T>): Promise<T> {
+async function withLenientAvro<T>(
+  schema: Schema,
+  use: (schema: Schema) => T | Promise<T>,
+): Promise<T> {
   try {
     return await use(schema)
   } catch (error) {
@@ -99,7 +102,7 @@ async function lenient<T>(schema: Schema, use: (schema: Schema) => T | Promise<T
 }
 
 async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decode> {
-  const decode = await lenient(schema, (it) => avroDecoder(it, dialect))
+  const decode = await withLenientAvro(schema, (it) => avroDecoder(it, dialect))
   return ({ bytes, schema: id, isGlue }) => decode(bytes, id !== undefined && !isGlue)
 }
 
@@ -107,13 +110,13 @@ async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decod
  * Returns a decoder that looks up each record's schema by its id, and compiles it once. Failures
  * are cached too, so that a registry is not asked again for each record.
  */
-function decoderWith(
-  { schemas: source, findings, readsGlue = false }: SchemaPlace,
+function decoderById(
+  { schemas: source, cache, readsGlue = false }: SchemaLocation,
   compile: Compile,
 ): Decoder {
   const compiled = new Map<string, Decode | Promise<Decode>>()
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
-    const own = findings.of(key)
+    const own = cache.of(key)
     const decode = await compile(await own.schema(() => source(id, subject)), own.note)
     // The function replaces the promise, so that later records need not wait.
     compiled.set(key, decode)
@@ -153,12 +156,12 @@ function decoderWith(
 async function decoderOfFile(
   format: 'avro' | 'protobuf',
   file: string,
-  { schemas: source, findings }: SchemaPlace,
+  { schemas: source, cache }: SchemaLocation,
   compile: Compile,
 ): Promise<Decoder> {
   let decode: Decode
   try {
-    decode = await compile(await findings.schema(() => source(undefined, '')), findings.note)
+    decode = await compile(await cache.schema(() => source(undefined, '')), cache.note)
   } catch (cause) {
     throwIfMachineFailure(cause)
     throw new InvalidArgumentError(`${file} cannot be used as a schema: ${messageOf(cause)}`, {
@@ -166,8 +169,8 @@ async function decoderOfFile(
       cause,
     })
   }
-  let isDoubtNoted = false
-  const decodeByTrial: Decoder = (bytes, context, limit) => {
+  let isAmbiguityNoted = false
+  const decodeAnyFraming: Decoder = (bytes, context, limit) => {
     const { headers, part } = context
     const read = (reading: FramedBytes): unknown => {
       context.schemaId = reading.schema
@@ -176,11 +179,14 @@ async function decoderOfFile(
     const framed = unframe(bytes, headers, part)
     if (framed.schema === undefined && hasGlueHeader(bytes)) {
       // Avro without any header can begin with the same two bytes.
-      const asBare = tried(() => decode(framed, bytes))
+      const asBare = tryDecode(() => decode(framed, bytes))
       if (asBare === undefined) return read(unframeGlue(bytes, limit))
-      if (!isDoubtNoted && tried(() => decode(unframeGlue(bytes, limit), bytes)) !== undefined) {
-        isDoubtNoted = true
-        findings.note(
+      if (
+        !isAmbiguityNoted &&
+        tryDecode(() => decode(unframeGlue(bytes, limit), bytes)) !== undefined
+      ) {
+        isAmbiguityNoted = true
+        cache.note(
           `a ${part} fits ${file} both with and without the header of AWS Glue, and is read without it; for Glue, give --${part}-schema a directory of files that are named by UUID`,
         )
       }
@@ -203,10 +209,10 @@ async function decoderOfFile(
       }
     }
   }
-  const checkId = secondIdCheck(format, file, findings)
+  const checkId = secondIdCheck(format, file, cache)
   return (bytes, context, limit) => {
     try {
-      return decodeByTrial(bytes, context, limit)
+      return decodeAnyFraming(bytes, context, limit)
     } catch (cause) {
       throwIfMachineFailure(cause)
       if (context.schemaId === undefined) throw cause
@@ -221,7 +227,7 @@ async function decoderOfFile(
 }
 
 /** Returns the result of `decode`, or undefined if the bytes cannot be decoded. */
-function tried(decode: () => unknown): unknown {
+function tryDecode(decode: () => unknown): unknown {
   try {
     return decode()
   } catch (error) {

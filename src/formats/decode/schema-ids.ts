@@ -4,7 +4,7 @@
  */
 import type { RecordHeader } from '../../records/record.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
-import type { DecoderFindings } from './findings.ts'
+import type { DecoderCache } from './findings.ts'
 import { isGuid, unframe } from './framing.ts'
 import { hasGlueHeader } from './glue.ts'
 
@@ -40,27 +40,27 @@ export const UNKNOWN_FIELD = 'unknown field'
 export function secondIdCheck(
   format: 'avro' | 'protobuf',
   file: string,
-  findings: DecoderFindings,
+  cache: DecoderCache,
 ): (part: Part, id: string | undefined) => void {
   // One schema has both an id and a GUID, so each is compared only with its own kind.
   const firsts: { id?: string; guid?: string } = {}
-  let both = findings.first<string | undefined>('both ids', () => undefined)
+  let both = cache.getOrAdd<string | undefined>('both ids', () => undefined)
   return (part, id) => {
     if (both === undefined) {
       if (!isSchemaId(id)) return
       const kind = isGuid(id) ? 'guid' : 'id'
-      const first = (firsts[kind] ??= findings.first(kind, () => id))
+      const first = (firsts[kind] ??= cache.getOrAdd(kind, () => id))
       if (id === first) return
-      both = findings.first('both ids', () => `the ${part}s have the schema ids ${first} and ${id}`)
+      both = cache.getOrAdd('both ids', () => `the ${part}s have the schema ids ${first} and ${id}`)
     }
     const text = `${both}, so some may come out wrong if all are decoded with ${file}`
     const hint = `give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`
     if (format === 'avro') throw new WrongRecordsError(text, { hint })
-    if (findings.has(UNKNOWN_FIELD))
+    if (cache.has(UNKNOWN_FIELD))
       throw new WrongRecordsError(`${file} lacks a field of a record, and ${both}`, {
         hint: `${hint}, or the file of the newest schema`,
       })
-    findings.note(`${text}; ${hint}`, 'second id')
+    cache.note(`${text}; ${hint}`, 'second id')
   }
 }
 

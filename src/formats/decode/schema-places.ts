@@ -4,14 +4,14 @@
  */
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { shownOn } from '../../sources/locate/resolve-path.ts'
+import { toDisplayText } from '../../sources/locate/resolve-path.ts'
 import { refuseStore } from '../../sources/mount/store-paths.ts'
 import { giveUp } from '../../sources/read/pieces/job.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
-import type { DecoderFindings } from './findings.ts'
+import type { DecoderCache } from './findings.ts'
 import type { Dialect } from './logical-types.ts'
-import { schemasIn, type SchemaSource } from './schemas.ts'
+import { schemasInFiles, type SchemaSource } from './schemas.ts'
 import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
 
 export interface DecoderOptions {
@@ -26,27 +26,27 @@ export interface DecoderOptions {
   /** The flag that names that file, for hints. */
   readonly loginFlag?: string | undefined
   readonly dialect?: Dialect
-  readonly findings: DecoderFindings
+  readonly cache: DecoderCache
 }
 
 /** The location of the schemas of a partition's records, with the cache for those schemas. */
-export interface SchemaPlace {
+export interface SchemaLocation {
   readonly schemas: SchemaSource
-  readonly findings: DecoderFindings
+  readonly cache: DecoderCache
   /** The path of the schema file, if a single file serves all records. */
   readonly file?: string
   /** Whether the location can have the schemas of AWS Glue, which only a directory of files can. */
   readonly readsGlue?: boolean
 }
 
-export interface SchemaPlaces {
+export interface SchemaLocations {
   /** The location that the user has named for all partitions, if any. */
-  readonly given: SchemaPlace | undefined
+  readonly given: SchemaLocation | undefined
   /**
    * Returns the location of a partition's schemas, or undefined if it has none. Partitions with the
    * same location get the same object.
    */
-  readonly find: (source: Pick<RecordSource, 'folder'>) => SchemaPlace | undefined
+  readonly find: (source: Pick<PartitionSource, 'partitionDir'>) => SchemaLocation | undefined
 }
 
 /**
@@ -56,41 +56,41 @@ export interface SchemaPlaces {
  *
  * @param message the name of a Protobuf message, which chooses among the files of a descriptor set
  */
-export async function schemaPlaces(
-  { schema: path, registry, loginFile, loginFlag, findings }: DecoderOptions,
+export async function schemaLocations(
+  { schema: path, registry, loginFile, loginFlag, cache }: DecoderOptions,
   message?: string,
-): Promise<SchemaPlaces> {
-  const ofTopics = new Map<string, SchemaPlace>()
-  const inTopic = (fs: FileSystem, dir: string): SchemaPlace => {
-    const place = ofTopics.get(dir) ?? {
-      schemas: schemasInTopic(fs, shownOn(fs, dir), findings.note),
-      findings: findings.of(dir),
+): Promise<SchemaLocations> {
+  const ofTopics = new Map<string, SchemaLocation>()
+  const inTopic = (fs: FileSystem, dir: string): SchemaLocation => {
+    const location = ofTopics.get(dir) ?? {
+      schemas: schemasInTopic(fs, toDisplayText(fs, dir), cache.note),
+      cache: cache.of(dir),
     }
-    ofTopics.set(dir, place)
-    return place
+    ofTopics.set(dir, location)
+    return location
   }
-  const at = (path: string): SchemaPlace => {
+  const at = (path: string): SchemaLocation => {
     refuseStore(path)
-    const schemas = schemasIn(path, findings.note, message)
-    if (!statSync(path).isDirectory()) return { schemas, findings, file: path }
+    const schemas = schemasInFiles(path, cache.note, message)
+    if (!statSync(path).isDirectory()) return { schemas, cache, file: path }
     const partition = findSchemasPartition(path)
     return partition === undefined
-      ? { schemas, findings, readsGlue: true }
+      ? { schemas, cache, readsGlue: true }
       : inTopic(diskFileSystem, partition)
   }
   let given = path === undefined ? undefined : at(path)
   if (given === undefined && registry !== undefined) {
-    const schemas = findings.isCopy
+    const schemas = cache.isCopy
       ? giveUp
-      : (await import('./registry.ts')).schemasAt(registry, { loginFile, loginFlag })
-    given = { schemas, findings }
+      : (await import('./registry.ts')).schemasInRegistry(registry, { loginFile, loginFlag })
+    given = { schemas, cache }
   }
   return {
     given,
-    find: ({ folder }) => {
-      if (given !== undefined || folder === undefined) return given
-      const partition = findings.first(dirname(folder.dir), () => schemasBeside(folder))
-      return partition === undefined ? undefined : inTopic(folder.fs, partition)
+    find: ({ partitionDir }) => {
+      if (given !== undefined || partitionDir === undefined) return given
+      const partition = cache.getOrAdd(dirname(partitionDir.dir), () => schemasBeside(partitionDir))
+      return partition === undefined ? undefined : inTopic(partitionDir.fs, partition)
     },
   }
 }

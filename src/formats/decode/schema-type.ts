@@ -1,6 +1,6 @@
 /** Determines whether a schema is Avro, Protobuf or JSON Schema, and so which decoder it needs. */
 import { findFile } from '../../base/platform/file-identity.ts'
-import { decodeText, readSmallFile } from '../../base/text/text-file.ts'
+import { decodeTextFile, readSmallFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 const DECODER_OF_TYPE = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema' } as const
@@ -40,7 +40,7 @@ export function decoderOfSchemas(path: string): string {
   if (file?.isFile() !== true) return 'schema'
   const bytes = readSmallFile(path)
   if (isDescriptorSet(bytes)) return 'protobuf'
-  return DECODER_OF_TYPE[schemaTypeOf({ path, text: decodeText(bytes, path) })]
+  return DECODER_OF_TYPE[schemaTypeOf({ path, text: decodeTextFile(bytes, path) })]
 }
 
 /**

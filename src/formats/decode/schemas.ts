@@ -8,7 +8,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile, ifReachable } from '../../base/platform/file-identity.ts'
 import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { isSystemError, messageOf } from '../../base/platform/system-errors.ts'
-import { decodeText, readSmallFile, readTextFile } from '../../base/text/text-file.ts'
+import { decodeTextFile, readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { storageIoError } from '../../storage/index.ts'
 import { type FoundSchema, isDescriptorSet } from './schema-type.ts'
@@ -48,7 +48,7 @@ export const MAX_VERSIONS = 100
  *
  * @param message the name of a Protobuf message, which chooses among the files of a descriptor set
  */
-export function schemasIn(
+export function schemasInFiles(
   path: string,
   onNote?: (text: string) => void,
   message?: string,
@@ -98,13 +98,13 @@ const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?["']([^"']+)["']/gm
  */
 function readSchema(path: string, bytes: Buffer, importedBy: readonly string[] = []): Schema {
   const file = resolve(path)
-  const text = decodeText(bytes, file)
-  const waiting = [...importedBy, file]
+  const text = decodeTextFile(bytes, file)
+  const importChain = [...importedBy, file]
   const references = importsOf(file, text)
-    .filter(({ found }) => !waiting.includes(found))
+    .filter(({ found }) => !importChain.includes(found))
     .map(({ name, found }) => ({
       name,
-      schema: readSchema(found, readSmallFile(found), waiting),
+      schema: readSchema(found, readSmallFile(found), importChain),
     }))
   return { text, references }
 }
@@ -130,9 +130,9 @@ function importsOf(file: string, text: string): { name: string; found: string }[
   })
 }
 
-function findImport(folder: string, name: string): string | undefined {
-  const path = join(folder, name)
+function findImport(dir: string, name: string): string | undefined {
+  const path = join(dir, name)
   if (existsSync(path)) return path
-  const above = dirname(folder)
-  return above === folder ? undefined : findImport(above, name)
+  const above = dirname(dir)
+  return above === dir ? undefined : findImport(above, name)
 }

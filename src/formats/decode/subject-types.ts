@@ -6,9 +6,9 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import type { ColumnType } from './column-type.ts'
-import type { MetSchemas } from './met-schemas.ts'
+import type { SeenSchemas } from './met-schemas.ts'
 import { ifUsable } from './registry-error.ts'
-import type { SchemaPlace } from './schema-places.ts'
+import type { SchemaLocation } from './schema-places.ts'
 import { type SchemaType, schemaTypeOf } from './schema-type.ts'
 
 /** The types of the schemas that the keys or values of a topic may have, whether or not a record has them. */
@@ -22,7 +22,7 @@ export interface SubjectTypes {
    * Returns the types, oldest first. `seen` adds the schema ids and Protobuf messages that records
    * have.
    */
-  readonly typesFor: (met: MetSchemas) => Promise<ColumnType[]>
+  readonly typesFor: (seen: SeenSchemas) => Promise<ColumnType[]>
 }
 
 /** The conversion of the schemas of one format to column types. */
@@ -32,7 +32,7 @@ export interface SchemaFormat {
   /**
    * Returns the column types of a schema. A Protobuf schema yields one for each message in `seen`.
    */
-  readonly typesOf: (schema: Schema, met: MetSchemas) => ColumnType[] | Promise<ColumnType[]>
+  readonly typesOf: (schema: Schema, seen: SeenSchemas) => ColumnType[] | Promise<ColumnType[]>
 }
 
 /**
@@ -40,18 +40,18 @@ export interface SchemaFormat {
  * Throws SchemaRegistryError.
  */
 export async function subjectTypes(
-  { schemas, findings, file }: SchemaPlace,
+  { schemas, cache, file }: SchemaLocation,
   subject: string,
   { type, typesOf }: SchemaFormat,
 ): Promise<SubjectTypes> {
   if (file !== undefined) {
-    const schema = await findings.schema(() => schemas(undefined, ''))
-    const typesFor = async (met: MetSchemas): Promise<ColumnType[]> => {
+    const schema = await cache.schema(() => schemas(undefined, ''))
+    const typesFor = async (seen: SeenSchemas): Promise<ColumnType[]> => {
       try {
-        return await typesOf(schema, met)
+        return await typesOf(schema, seen)
       } catch (error) {
         throwIfMachineFailure(error)
-        findings.note(`the records decide the columns, and not ${file}: ${messageOf(error)}`)
+        cache.note(`the records decide the columns, and not ${file}: ${messageOf(error)}`)
         return []
       }
     }
@@ -61,7 +61,7 @@ export async function subjectTypes(
   const versions = listed.filter(
     ({ schema }) => type === undefined || schemaTypeOf(schema) === type,
   )
-  const typesFor = async (met: MetSchemas): Promise<ColumnType[]> => {
+  const typesFor = async (seen: SeenSchemas): Promise<ColumnType[]> => {
     const loads = versions.map(
       ({ schema }) =>
         () =>
@@ -69,12 +69,12 @@ export async function subjectTypes(
     )
     // Only the ids of JSON Schemas are looked up, because decoded Avro and Protobuf values carry
     // their types already.
-    for (const id of (type ?? 'JSON') === 'JSON' ? met.ids : [])
+    for (const id of (type ?? 'JSON') === 'JSON' ? seen.ids : [])
       if (!versions.some((version) => String(version.id) === id))
         loads.push(() => schemas(id, subject))
     const types: ColumnType[] = []
     for (const load of loads)
-      types.push(...((await ifUsable(async () => typesOf(await load(), met))) ?? []))
+      types.push(...((await ifUsable(async () => typesOf(await load(), seen))) ?? []))
     return types
   }
   return { areListed: versions.length > 0, typesFor }

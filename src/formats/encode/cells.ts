@@ -6,7 +6,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
 import { in24Hours, YearLastDates } from '../input/dates.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 import {
   BOOLEANS,
@@ -119,7 +119,7 @@ export class Cells {
         if (kind === 'float' || !isRounded(text))
           return this.#numbers.jsonOf(text, kind === 'integer' && !kinds.includes('float'))
         throw new Mismatch(
-          `${quoted(text)} looks like a number that a spreadsheet has rounded`,
+          `${quotedExcerpt(text)} looks like a number that a spreadsheet has rounded`,
           'format the column as text before you save it',
         )
       case 'bytes':
@@ -128,11 +128,11 @@ export class Cells {
         if (!/^[{[]/.test(text)) return undefined
         if (isJson(text)) return text
         if (mayBeText) return undefined
-        throw new Mismatch(`${quoted(text)} is not JSON`)
+        throw new Mismatch(`${quotedExcerpt(text)} is not JSON`)
       case 'time':
         if (!mayBeText && /^(?!0+$)\d{1,6}$/.test(text))
           throw new Mismatch(
-            `${quoted(text)} is ambiguous, because it may be hours and minutes`,
+            `${quotedExcerpt(text)} is ambiguous, because it may be hours and minutes`,
             'write a time with colons, such as 09:30:00',
           )
         return mayBeText || !text.includes(':') ? undefined : JSON.stringify(in24Hours(text))
@@ -140,7 +140,9 @@ export class Cells {
       case 'millis':
       case 'micros':
       case 'nanos':
-        return !mayBeText && JSON_NUMBER.test(text) ? storedTime(text, kind) : this.#date(text)
+        return !mayBeText && JSON_NUMBER.test(text)
+          ? checkedEpochNumber(text, kind)
+          : this.#date(text)
     }
   }
 
@@ -167,14 +169,14 @@ function isRounded(text: string): boolean {
  * Accepts a number as the days or time units since 1970 that the type stores. Throws Mismatch if
  * its size makes that unlikely.
  */
-function storedTime(text: string, kind: 'date' | TimestampKind): string {
+function checkedEpochNumber(text: string, kind: 'date' | TimestampKind): string {
   refuseCompactTime(text)
   const size = Math.abs(Number(text)) / (kind === 'date' ? 1 : 10 ** UNIT_DIGITS[kind])
   const { least, most } = kind === 'date' ? { least: 0, most: MAX_LIKELY_DAYS } : LIKELY_SECONDS
   if (size === 0 || (size >= least && size < most && !isRounded(text))) return text
   const unit = kind === 'date' ? 'days' : `${kind}econds`
   throw new Mismatch(
-    `${quoted(text)} is ambiguous, because it does not look like ${unit} since 1970`,
+    `${quotedExcerpt(text)} is ambiguous, because it does not look like ${unit} since 1970`,
     `write it like 2026-01-31${kind === 'date' ? '' : ' 12:00:00'}; in a spreadsheet, format the column as dates before you save it`,
   )
 }

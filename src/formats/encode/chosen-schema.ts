@@ -10,11 +10,11 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
 import { refuseStore } from '../../sources/mount/store-paths.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { findSchemasPartition, schemasBeside } from '../decode/schemas-topic.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { avroSerializer } from './avro/serializer.ts'
 import { jsonSchemaSerializer } from './json-schema.ts'
 import { protobufSerializer } from './protobuf.ts'
@@ -96,7 +96,7 @@ export async function chooseSchema(
   refuseStore(path)
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
   if (choice.path !== undefined && !isDirectory) {
-    if (version === undefined) return ofFile(part, { path, subject, message }, options)
+    if (version === undefined) return chooseFromFile(part, { path, subject, message }, options)
     throw new InvalidArgumentError(`both ${path} and the version ${version} name a schema`, {
       hint: `leave out --${part}-schema or @${version}`,
     })
@@ -108,12 +108,12 @@ export async function chooseSchema(
     })
   }
   const found = await subjects.findVersion(subject, version === undefined ? version : +version)
-  const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quoted(subject)}`
+  const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quotedExcerpt(subject)}`
   if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)
-  return chosen(await compile(found.schema, message, name, options), found, options)
+  return withRuleChecks(await compile(found.schema, message, name, options), found, options)
 }
 
-async function chosen(
+async function withRuleChecks(
   serializer: Serializer,
   version: SchemaWithId,
   options: SchemaOptions,
@@ -122,7 +122,7 @@ async function chosen(
   return { serializer, id: version.id, ruleChecks }
 }
 
-async function ofFile(
+async function chooseFromFile(
   part: Part,
   file: { readonly path: string; readonly subject: string; readonly message: string | undefined },
   options: SchemaOptions,
@@ -140,12 +140,12 @@ async function ofFile(
     // be compiled from that text.
     const stored =
       found.schema === schema ? serializer : await compile(found.schema, message, path, options)
-    return chosen(stored, found, options)
+    return withRuleChecks(stored, found, options)
   }
   if (!(subjects instanceof RegistrySubjects && options.registers)) {
     const url = options.registry === undefined ? '--schema-registry URL with ' : ''
     throw new InvalidArgumentError(
-      `${subjects?.place} does not have ${path} in the subject ${quoted(subject)}`,
+      `${subjects?.place} does not have ${path} in the subject ${quotedExcerpt(subject)}`,
       {
         hint: `${url}--register adds it, and --${part}-subject NAME alone takes a subject's latest version`,
       },
@@ -158,10 +158,10 @@ async function ofFile(
     // A dry run keeps the id 0, which is never written to a log.
     const added = options.isDryRun ? expected : await subjects.register(subject, schema)
     const how = options.isDryRun ? 'would be registered' : `is registered with the id ${added.id}`
-    options.onNote(`${path} ${how} in the subject ${quoted(subject)}`)
-    return chosen(serializer, added, options)
+    options.onNote(`${path} ${how} in the subject ${quotedExcerpt(subject)}`)
+    return withRuleChecks(serializer, added, options)
   }
-  return { ...(await chosen(serializer, expected, options)), register }
+  return { ...(await withRuleChecks(serializer, expected, options)), register }
 }
 
 /**
@@ -183,7 +183,7 @@ async function findSubjects(
   const { registry, loginFile, beside: dir, onNote } = options
   if (registry !== undefined) return new RegistrySubjects(registry, loginFile, registers)
   const fs = diskFileSystem
-  const partition = dir && schemasBeside({ fs, dir, node: nodeAround(fs, dir) })
+  const partition = dir && schemasBeside({ fs, dir, node: nodeLayoutOf(fs, dir) })
   return partition === undefined ? undefined : subjectsInTopic(partition, onNote)
 }
 

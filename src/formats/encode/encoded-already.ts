@@ -27,7 +27,7 @@ export function looksEncoded(bytes: Uint8Array): boolean {
   return unframe(asBuffer(bytes), [], 'value').schema !== undefined
 }
 
-export function encodedAlready(part: Part): Mismatch {
+export function alreadyEncodedError(part: Part): Mismatch {
   return new Mismatch('it begins with the id of a schema already', adviceFor(part))
 }
 
@@ -60,7 +60,9 @@ export function checkNotEncoded(
   // A program may have picked the keys and values from the output of `read`.
   const isPicked = isUnexpected && layout?.isWholeRow === false && hasJsonAfterId(bytes)
   if (isSuspect && (isPrinted || isPicked))
-    throw encodedAlready(part).withHint(`if the ${part} is meant as it is, add --already-decoded`)
+    throw alreadyEncodedError(part).withHint(
+      `if the ${part} is meant as it is, add --already-decoded`,
+    )
   if (isSuspect || (isPrinted && (isUnexpected || (bytes[1] === 0 && looksEncoded(bytes)))))
     given.guess(`encoded ${part}`, ROOT, () => `may be encoded already; if so, ${adviceFor(part)}`)
 }

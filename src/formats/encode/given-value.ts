@@ -69,17 +69,17 @@ export class GivenValue {
   }
 
   /** Whether a guess of this kind would still be reported, and is therefore worth looking for. */
-  notes(kind: unknown): boolean {
+  wantsGuess(kind: unknown): boolean {
     return this.#noted?.has(kind) === false
   }
 
   guess(kind: unknown, place: Guess['place'], predicate: Guess['predicate']): void {
-    if (this.notes(kind)) this.guesses.push({ kind, place, predicate })
+    if (this.wantsGuess(kind)) this.guesses.push({ kind, place, predicate })
   }
 
   /** Whether the input might be in the format's own JSON, and no note has told the user so yet. */
   get mayBeNative(): boolean {
-    return !this.notation.isNative && this.author !== 'kafkats' && this.notes('native')
+    return !this.notation.isNative && this.author !== 'kafkats' && this.wantsGuess('native')
   }
 
   /** Records that a node was read as `taken`, but would mean `other` in the format's own JSON. */
@@ -95,7 +95,7 @@ export class GivenValue {
    *
    * @returns Whether the value has every member and item that `names` refers to.
    */
-  nameTypes(node: number, names: unknown): boolean {
+  setTypeNames(node: number, names: unknown): boolean {
     const { json } = this
     const [name, inner] = Array.isArray(names) ? (names as unknown[]) : [names, names]
     if (typeof name === 'string') (this.#types ??= new Map()).set(node, { name, isFollowed: false })
@@ -106,7 +106,7 @@ export class GivenValue {
     let hasAll = true
     for (const [step, each] of Object.entries(inner)) {
       const part = members?.get(step) ?? items?.[Number(step)]
-      if (part === undefined || !this.nameTypes(part, each)) hasAll = false
+      if (part === undefined || !this.setTypeNames(part, each)) hasAll = false
     }
     return hasAll
   }
@@ -142,7 +142,11 @@ export function typesNamed<T>(name: string, types: readonly T[], nameOf: (type: 
  * Like {@link typesNamed}, for a name from an input record. That may come from a schema with
  * another namespace, so its last component is tried too.
  */
-export function typesMeant<T>(name: string, types: readonly T[], nameOf: (type: T) => string): T[] {
+export function typesNamedInRecord<T>(
+  name: string,
+  types: readonly T[],
+  nameOf: (type: T) => string,
+): T[] {
   const named = typesNamed(name, types, nameOf)
   return named.length > 0 ? named : typesNamed(shortName(name), types, nameOf)
 }

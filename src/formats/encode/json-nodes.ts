@@ -17,10 +17,10 @@ import {
   stringAt,
 } from '../../base/text/json-scan.ts'
 import { MAX_JSON_DEPTH } from '../input/limits.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 
-export type JsonKind = 'null' | 'boolean' | 'number' | 'string' | 'list' | 'object'
+export type JsonNodeKind = 'null' | 'boolean' | 'number' | 'string' | 'list' | 'object'
 
 /** The node of the whole value. */
 export const ROOT = 0
@@ -28,7 +28,7 @@ export const ROOT = 0
  * The number of entries in `#nodes` for each node: its start position, its end position, and the
  * first node that is not inside it.
  */
-const NODE_NUMBERS = 3
+const ENTRIES_PER_NODE = 3
 /**
  * The most nodes in one value. The schema libraries make an object for each, and more could fill
  * the heap.
@@ -45,7 +45,7 @@ const MAX_NODES = 5_000_000
  */
 export class JsonNodes {
   source = new Views()
-  #nodes = new Int32Array(NODE_NUMBERS * 16)
+  #nodes = new Int32Array(ENTRIES_PER_NODE * 16)
   #count = 0
   /** The ranges that {@link assemble} was given. Undefined if the JSON is contiguous text. */
   #parts: readonly number[] | undefined
@@ -61,7 +61,7 @@ export class JsonNodes {
     const { bytes } = source
     const after = this.#add(afterBlanks(bytes, start, end), end, 0)
     if (after !== NOT_JSON && afterBlanks(bytes, after, end) === end) return this
-    throw new Mismatch(`${quoted(bytes.toString('utf8', start, end))} is not JSON`)
+    throw new Mismatch(`${quotedExcerpt(bytes.toString('utf8', start, end))} is not JSON`)
   }
 
   scanText(json: string): this {
@@ -94,7 +94,7 @@ export class JsonNodes {
   #open(): number {
     if (this.#count === MAX_NODES)
       throw new Mismatch(`it has more than ${MAX_NODES} names and values, which is the limit`)
-    const at = NODE_NUMBERS * this.#count++
+    const at = ENTRIES_PER_NODE * this.#count++
     if (at === this.#nodes.length) {
       const longer = new Int32Array(2 * at)
       longer.set(this.#nodes)
@@ -143,19 +143,19 @@ export class JsonNodes {
   }
 
   startOf(node: number): number {
-    return this.#nodes[NODE_NUMBERS * node] ?? 0
+    return this.#nodes[ENTRIES_PER_NODE * node] ?? 0
   }
 
   endOf(node: number): number {
-    return this.#nodes[NODE_NUMBERS * node + 1] ?? 0
+    return this.#nodes[ENTRIES_PER_NODE * node + 1] ?? 0
   }
 
   /** Returns the first node after this one that is not inside it. */
   after(node: number): number {
-    return this.#nodes[NODE_NUMBERS * node + 2] ?? 0
+    return this.#nodes[ENTRIES_PER_NODE * node + 2] ?? 0
   }
 
-  kindOf(node: number): JsonKind {
+  kindOf(node: number): JsonNodeKind {
     switch (this.source.bytes[this.startOf(node)] ?? 0) {
       case QUOTE:
         return 'string'
@@ -268,7 +268,7 @@ export class JsonNodes {
     const kind = this.kindOf(node)
     if (kind === 'object' || kind === 'list')
       return new Mismatch(`${kind === 'list' ? 'a list' : 'an object'} ${predicate}`, hint)
-    const text = quoted(this.textOf(node))
+    const text = quotedExcerpt(this.textOf(node))
     return new Mismatch(`${kind === 'string' ? text : text.slice(1, -1)} ${predicate}`, hint)
   }
 }

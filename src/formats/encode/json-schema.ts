@@ -1,12 +1,12 @@
 import type { ErrorObject } from 'ajv'
 import type { Schema } from '../../schema-types/schema.ts'
-import { listed } from '../input/record.ts'
+import { quotedList } from '../input/record.ts'
 import { stepsOf, typesOfJsonSchema } from './json-schema-types.ts'
 import { ROOT } from './json-nodes.ts'
 import { compileJsonSchema } from './json-validator.ts'
 import { Mismatch } from './mismatch.ts'
 import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
-import { lacksFormat, TIME_FORMATS, type TimeFormat } from './time-checks.ts'
+import { lacksFormatText, TIME_FORMATS, type Rfc3339Format } from './time-checks.ts'
 
 /**
  * Returns the serializer of a JSON Schema, which validates the JSON and writes it unchanged. Loads
@@ -36,8 +36,8 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
         if (validate(value) !== true) throw mismatchOf(validate.errors ?? [])
         const error = strict?.errors?.find(({ keyword }) => keyword === 'format')
         if (error !== undefined) {
-          const format = error.params['format'] as TimeFormat
-          given.guess(error.schemaPath, pathAt(error.instancePath), () => lacksFormat(format))
+          const format = error.params['format'] as Rfc3339Format
+          given.guess(error.schemaPath, pathAt(error.instancePath), () => lacksFormatText(format))
         }
       }
       out.text(text)
@@ -66,7 +66,7 @@ function mismatchOfError({ instancePath, params, message }: ErrorObject): Mismat
   if (typeof missingProperty === 'string')
     return new Mismatch('it is missing, but is required', undefined, [...path, missingProperty])
   const rule = Array.isArray(allowedValues)
-    ? `must be one of ${listed(allowedValues.map(String))}`
+    ? `must be one of ${quotedList(allowedValues.map(String))}`
     : type === undefined
       ? message
       : `must have the type ${[type].flat().map(String).join(' or ')}`

@@ -4,10 +4,10 @@ import { draftOf, validatorOf } from '../../schema-types/json/drafts.ts'
 import type { JsonNode } from '../../schema-types/json/parse.ts'
 import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { findPattern, type Pattern } from './json-patterns.ts'
 import { Mismatch } from './mismatch.ts'
-import { parseDecimal, rescaled } from './numbers.ts'
+import { parseScaledDecimal, rescaled } from './numbers.ts'
 
 export interface CompiledJsonSchema {
   readonly root: unknown
@@ -60,7 +60,7 @@ function unknownPattern(source: string): Pattern {
   return {
     test: (text) => {
       throw new Mismatch(
-        `${quoted(text)} cannot be checked, because the pattern ${quoted(source)} has an unknown syntax`,
+        `${quotedExcerpt(text)} cannot be checked, because the pattern ${quotedExcerpt(source)} has an unknown syntax`,
         'name a version of the schema whose pattern JavaScript or RE2 can read',
       )
     },
@@ -98,7 +98,7 @@ function useDecimalMultiples(ajv: Ajv): void {
     errors: false,
     error: { message: ({ schema }) => `must be a multiple of ${String(schema)}` },
     validate(divisor: number, number: number) {
-      const [step, given] = [divisor, number].map((each) => parseDecimal(String(each)))
+      const [step, given] = [divisor, number].map((each) => parseScaledDecimal(String(each)))
       if (step === undefined || given === undefined || step.unscaled === 0n) return false
       const unscaled = rescaled(given, step.scale)
       return unscaled !== undefined && unscaled % step.unscaled === 0n

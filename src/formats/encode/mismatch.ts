@@ -38,7 +38,7 @@ export function fieldAt(path: Mismatch['path']): string {
  * Prepends a member name or list index to the path of a Mismatch, as it passes to the enclosing
  * value. Any other error is returned as it is.
  */
-export function inside(step: string | number, error: unknown): unknown {
+export function withPathStep(step: string | number, error: unknown): unknown {
   return error instanceof Mismatch
     ? new Mismatch(error.message, error.hint, [step, ...error.path])
     : error

@@ -21,7 +21,7 @@ const LEAST_NORMAL = 2 ** -126
 const MAX_PRINTED_DIGITS = 101
 
 /** The number `unscaled` × 10^-`scale`. */
-export interface Decimal {
+export interface ScaledDecimal {
   readonly unscaled: bigint
   readonly scale: number
 }
@@ -30,7 +30,7 @@ export interface Decimal {
  * Parses a decimal number, which may have an exponent. Returns undefined for any other text, and
  * for more than {@link MAX_SCALE} digits on either side of the point.
  */
-export function parseDecimal(text: string): Decimal | undefined {
+export function parseScaledDecimal(text: string): ScaledDecimal | undefined {
   const [, sign, whole, fraction = '', exponent = 0] = NUMBER.exec(text) ?? []
   const scale = fraction.length - Number(exponent)
   if (whole === undefined || Math.max(whole.length, fraction.length, Math.abs(scale)) > MAX_SCALE)
@@ -38,9 +38,9 @@ export function parseDecimal(text: string): Decimal | undefined {
   return { unscaled: BigInt(`${sign}${whole}${fraction}`), scale }
 }
 
-export function decimalOf(json: JsonNodes, node: number): Decimal {
+export function decimalOf(json: JsonNodes, node: number): ScaledDecimal {
   const text = json.textOf(node)
-  const decimal = parseDecimal(text)
+  const decimal = parseScaledDecimal(text)
   if (decimal !== undefined) return decimal
   const limit = `has more than ${MAX_SCALE} digits, which is the limit`
   throw json.mismatch(node, NUMBER.test(text) ? limit : 'is not a number')
@@ -50,7 +50,7 @@ export function decimalOf(json: JsonNodes, node: number): Decimal {
  * Returns the unscaled value of a decimal at the scale `to`, or undefined if that would drop
  * digits.
  */
-export function rescaled({ unscaled, scale }: Decimal, to: number): bigint | undefined {
+export function rescaled({ unscaled, scale }: ScaledDecimal, to: number): bigint | undefined {
   if (to === scale) return unscaled
   const factor = 10n ** BigInt(Math.abs(to - scale))
   if (to > scale) return unscaled * factor
@@ -128,7 +128,12 @@ export function findSmallInteger(json: JsonNodes, node: number): number | undefi
   return first === start ? integer : 0 - integer
 }
 
-export function integerOf(json: JsonNodes, node: number, bits: 32 | 64, isSigned = true): bigint {
+export function sizedIntegerOf(
+  json: JsonNodes,
+  node: number,
+  bits: 32 | 64,
+  isSigned = true,
+): bigint {
   const small = findSmallInteger(json, node)
   const integer = small === undefined ? rescaled(decimalOf(json, node), 0) : BigInt(small)
   if (integer === undefined) throw json.mismatch(node, 'is not an integer')
@@ -169,9 +174,9 @@ export function floatOf(json: JsonNodes, node: number, type: 'float' | 'double')
  * Whether `stored` differs from `given` by at most half a unit of the last digit of `given`, not
  * counting trailing zeros.
  */
-function agrees(stored: number, given: Decimal): boolean {
+function agrees(stored: number, given: ScaledDecimal): boolean {
   const zeros = [...String(given.unscaled)].reverse().findIndex((digit) => digit !== '0')
-  const exact = parseDecimal(stored.toExponential(MAX_PRINTED_DIGITS - 1)) ?? given
+  const exact = parseScaledDecimal(stored.toExponential(MAX_PRINTED_DIGITS - 1)) ?? given
   const scale = Math.max(exact.scale, given.scale)
   const difference = (rescaled(exact, scale) ?? 0n) - (rescaled(given, scale) ?? 0n)
   const unit = 10n ** BigInt(scale - given.scale + zeros)

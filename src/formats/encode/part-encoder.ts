@@ -5,11 +5,11 @@
  */
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import { type InputField, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { frameOf, isGuid } from '../decode/framing.ts'
-import { placeText } from '../../records/input-place.ts'
-import { originOf, type RowOrigin } from '../input/origin.ts'
-import { inInput, InvalidLineError, quoted } from '../input/record.ts'
+import { inputPlaceText } from '../../records/input-place.ts'
+import { rowOriginOf, type RowOrigin } from '../input/origin.ts'
+import { withInputName, InvalidLineError, quotedExcerpt } from '../input/record.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import type { ChosenSchema } from './chosen-schema.ts'
 import { checkNotEncoded } from './encoded-already.ts'
@@ -28,7 +28,7 @@ const SIGNS_OF_BYTES = /\\(?:u00|[bfnrt])|[\x7f-\xff]|"bytes"\s*:/
 /** Replaces the keys or the values of rows by their bytes in Confluent's wire format. */
 export class PartEncoder {
   readonly #part: 'key' | 'value'
-  readonly #field: Field
+  readonly #field: InputField
   readonly #schema: ChosenSchema
   readonly #options: PartOptions
   readonly #frame: Buffer
@@ -52,7 +52,7 @@ export class PartEncoder {
     const start = out.length
     const given = this.write(table, row, out)
     if (given === undefined) return
-    if (given.guesses.length > 0) this.#noteGuesses(given, originOf(table, row))
+    if (given.guesses.length > 0) this.#noteGuesses(given, rowOriginOf(table, row))
     table.setRange(row, this.#field, out.views, start, out.length - start)
   }
 
@@ -63,20 +63,20 @@ export class PartEncoder {
   write(table: InputTable, row: number, out: RowBuffer): GivenValue | undefined {
     if (table.lengthOf(row, this.#field) < 0) return undefined
     const { serializer, ruleChecks } = this.#schema
-    const origin = originOf(table, row)
+    const origin = rowOriginOf(table, row)
     try {
       const given = this.#reader.read(table, row, origin)
       const names = this.#field === KEY ? origin?.keyType : origin?.valueType
-      const formerId = this.#field === KEY ? origin?.keySchemaId : origin?.valueSchemaId
-      const hasPlaces = names === undefined || given.nameTypes(ROOT, names)
-      if (formerId === undefined && !this.#options.isDecoded)
+      const previousId = this.#field === KEY ? origin?.keySchemaId : origin?.valueSchemaId
+      const hasPlaces = names === undefined || given.setTypeNames(ROOT, names)
+      if (previousId === undefined && !this.#options.isDecoded)
         checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout)
       out.bytes(this.#frame)
       const start = out.length
       this.#serialize(given, origin, out)
       for (const check of ruleChecks) check(asBuffer(out.since(start)))
       if (names !== undefined) this.#checkTypes(given, hasPlaces)
-      if (formerId !== undefined) this.#checkFormerId(given, formerId)
+      if (previousId !== undefined) this.#checkPreviousId(given, previousId)
       return given
     } catch (error) {
       throw error instanceof Mismatch ? this.#refusal(error, origin) : error
@@ -136,7 +136,7 @@ export class PartEncoder {
         field,
         node,
         () =>
-          `is written as another type than ${quoted(given.typeAt(node) ?? '')}, which ${field} names`,
+          `is written as another type than ${quotedExcerpt(given.typeAt(node) ?? '')}, which ${field} names`,
       )
     else if (!hasPlaces)
       given.guess(field, ROOT, () => `lacks a part that ${field} names, so its types may be wrong`)
@@ -146,14 +146,14 @@ export class PartEncoder {
    * Records a guess if the row was exported with another schema id than it gets now. A GUID cannot
    * be compared with the new id, so only a second, different GUID counts.
    */
-  #checkFormerId(given: GivenValue, id: string): void {
+  #checkPreviousId(given: GivenValue, id: string): void {
     if (isGuid(id) ? id === (this.#firstGuid ??= id) : Number(id) === this.#schema.id) return
     const field = `${this.#part}SchemaId`
     given.guess(
       field,
       ROOT,
       () =>
-        `had the schema id ${quoted(id)}, and gets another; if the ids stand for different types of events, append the records of each ${field} with their own schema`,
+        `had the schema id ${quotedExcerpt(id)}, and gets another; if the ids stand for different types of events, append the records of each ${field} with their own schema`,
     )
   }
 
@@ -162,7 +162,7 @@ export class PartEncoder {
     for (const { kind, place, predicate } of guesses) {
       if (noted.has(kind)) continue
       noted.add(kind)
-      const line = origin && `${placeText({ unit: 'line', ...origin })}: `
+      const line = origin && `${inputPlaceText({ unit: 'line', ...origin })}: `
       const path = typeof place === 'number' ? json.pathOf(place) : place
       onNote(`${line ?? ''}${this.#nameAt(path)} ${predicate()}`)
     }
@@ -175,6 +175,6 @@ export class PartEncoder {
   #refusal({ path, hint, message: reason }: Mismatch, origin: RowOrigin | undefined): unknown {
     const message = `${this.#nameAt(path)} is refused: ${reason}`
     if (origin === undefined) return new InvalidInputError(message, { hint })
-    return inInput(new InvalidLineError(origin.line, message, undefined, hint), origin)
+    return withInputName(new InvalidLineError(origin.line, message, undefined, hint), origin)
   }
 }

@@ -5,13 +5,13 @@
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
-import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import { type InputField, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { ID_BYTES } from '../decode/framing.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
-import type { Form, RowOrigin, TableOrigin } from '../input/origin.ts'
+import type { PartForm, RowOrigin, TableOrigin } from '../input/origin.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { Cells, isJson, takesText } from './cells.ts'
-import { encodedAlready, looksEncoded } from './encoded-already.ts'
+import { alreadyEncodedError, looksEncoded } from './encoded-already.ts'
 import { AS_PRINTED, type Author, GivenValue, type Notation } from './given-value.ts'
 import { JsonNodes, ROOT } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
@@ -36,7 +36,7 @@ export interface PartOptions {
 /** Turns the keys or the values of rows, in any input format, into the JSON for a serializer. */
 export class PartReader {
   readonly #part: 'key' | 'value'
-  readonly #field: Field
+  readonly #field: InputField
   readonly #serializer: Serializer
   readonly #options: PartOptions
   /**
@@ -72,7 +72,9 @@ export class PartReader {
     const from = origin?.table
     if (!isUtf8(bytes)) {
       if (!isText || !this.#serializer.kinds.includes('bytes'))
-        throw looksEncoded(bytes) ? encodedAlready(this.#part) : new Mismatch('it is not UTF-8')
+        throw looksEncoded(bytes)
+          ? alreadyEncodedError(this.#part)
+          : new Mismatch('it is not UTF-8')
       json.scanText(jsonTextOf(bytes))
       return this.#given('kafkats', AS_PRINTED)
     }
@@ -95,12 +97,12 @@ export class PartReader {
     return new GivenValue(this.#json, notation, author, this.#options.noted)
   }
 
-  #ofText(bytes: Uint8Array, form: Form, table: TableOrigin | undefined): GivenValue {
+  #ofText(bytes: Uint8Array, form: PartForm, table: TableOrigin | undefined): GivenValue {
     const { kinds, type } = this.#serializer
     const text = asBuffer(bytes).toString()
     const beginsWithId = text.startsWith('\0\0') && bytes.length > ID_BYTES
     if (beginsWithId && !kinds.includes('bytes') && !this.#options.isDecoded)
-      throw encodedAlready(this.#part)
+      throw alreadyEncodedError(this.#part)
     const { isNative } = this.#options.notation
     // In the lines of Avro's console producer, a string is in quotes, and a union is either null or
     // wrapped in an object.
@@ -118,7 +120,7 @@ export class PartReader {
    * Converts text to JSON. This reverses `read` and `export`, which in lines and in CSV print a
    * string without quotes and anything else as JSON.
    */
-  #jsonOfText(text: string, form: Form, table: TableOrigin | undefined): string {
+  #jsonOfText(text: string, form: PartForm, table: TableOrigin | undefined): string {
     const { kinds, fields } = this.#serializer
     // JSON that `read` has printed without a decoder arrives as a string, which is parsed if the
     // schema needs an object or list.

@@ -1,12 +1,12 @@
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import { findMessage } from '../decode/protobuf-messages.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
-import { fieldAt, inside, Mismatch } from './mismatch.ts'
+import { fieldAt, withPathStep, Mismatch } from './mismatch.ts'
 import { integerIn, NULL_VALUE, scalarOf, scalarOfMessage, TIMESTAMP } from './protobuf-scalars.ts'
-import { checkDepth, LIST_VALUE, STRUCT, structOf, VALUE } from './protobuf-struct.ts'
+import { checkDepth, LIST_VALUE, STRUCT, structOf, STRUCT_VALUE } from './protobuf-struct.ts'
 import { stringOf } from './scalars.ts'
 import { unknownField } from './serializer.ts'
 import { checkUnit } from './time-checks.ts'
@@ -20,7 +20,7 @@ import { checkUnit } from './time-checks.ts'
  */
 
 const ANY = '.google.protobuf.Any'
-const STRUCTS = [VALUE, STRUCT, LIST_VALUE]
+const STRUCTS = [STRUCT_VALUE, STRUCT, LIST_VALUE]
 
 /** Caches `fullName`, which protobufjs builds anew at each access. */
 const fullNameOf = memoized((type: protobuf.ReflectionObject | null) => type?.fullName ?? '')
@@ -48,7 +48,7 @@ export function hasFieldsOf(type: protobuf.Type, json: JsonNodes, node: number):
 /**
  * Converts a JSON object to a message of `type`. A null leaves its field unset. Throws Mismatch.
  */
-export function messageOf(
+export function messageFromJson(
   type: protobuf.Type,
   given: GivenValue,
   node: number,
@@ -65,10 +65,11 @@ export function messageOf(
     try {
       if (isSet(field.name)) throw new Mismatch('it is given twice')
       const other = field.partOf?.oneof.find(isSet)
-      if (other !== undefined) throw new Mismatch(`${quoted(other)} of the same oneof is set too`)
+      if (other !== undefined)
+        throw new Mismatch(`${quotedExcerpt(other)} of the same oneof is set too`)
       message[field.name] = fieldOf(field, given, member, depth)
     } catch (error) {
-      throw inside(name, error)
+      throw withPathStep(name, error)
     }
   }
   const missing = type.fieldsArray.find(({ name, required }) => required && !isSet(name))
@@ -82,8 +83,8 @@ export function messageOf(
  */
 function storesNull(field: protobuf.Field, given: GivenValue, node: number): boolean {
   const name = fullNameOf(field.resolvedType)
-  if (field.map || field.repeated || (name !== VALUE && name !== NULL_VALUE)) return false
-  if (name === VALUE || field.hasPresence)
+  if (field.map || field.repeated || (name !== STRUCT_VALUE && name !== NULL_VALUE)) return false
+  if (name === STRUCT_VALUE || field.hasPresence)
     given.guessNotation(node, 'unset', "a NullValue, as in Protobuf's JSON")
   return given.notation.isNative
 }
@@ -100,7 +101,7 @@ function fieldOf(
     try {
       return valueOf(field, given, item, depth)
     } catch (error) {
-      throw inside(index, error)
+      throw withPathStep(index, error)
     }
   })
 }
@@ -114,7 +115,7 @@ function mapOf(field: protobuf.MapField, given: GivenValue, node: number, depth:
       if (key in map) throw new Mismatch('it is given twice')
       map[key] = valueOf(field, given, member, depth)
     } catch (error) {
-      throw inside(name, error)
+      throw withPathStep(name, error)
     }
   }
   return map
@@ -137,7 +138,8 @@ function valueOf(
   if (type === null || !('fieldsArray' in type)) return scalarOf(field)?.read(given, node)
   // A struct is in one notation throughout. This field is inside one that is written with its
   // message's fields, so it is too.
-  if (STRUCTS.includes(fullNameOf(field.parent))) return messageOf(type, given, node, depth + 1)
+  if (STRUCTS.includes(fullNameOf(field.parent)))
+    return messageFromJson(type, given, node, depth + 1)
   const value = nestedOf(type, given, node, depth + 1)
   if (fullNameOf(type) === TIMESTAMP && given.json.kindOf(node) === 'object') {
     const seconds = given.json.membersOf(node).get('seconds')
@@ -161,7 +163,7 @@ function nestedOf(type: protobuf.Type, given: GivenValue, node: number, depth: n
   if (scalar?.kind === 'bytes' && members.has('base64')) return scalar.read(given, node)
   const url = name === ANY ? members.get('@type') : undefined
   return url === undefined
-    ? messageOf(type, given, node, depth, members)
+    ? messageFromJson(type, given, node, depth, members)
     : anyOf(type, given, node, url, depth)
 }
 
@@ -180,11 +182,13 @@ function findPrintedStruct(
     return undefined
   const count = guesses.length
   try {
-    const message = messageOf(type, given, node, depth)
+    const message = messageFromJson(type, given, node, depth)
     // `read` prints a null only for an unset field, and seldom a `Value` without a kind, so either
     // suggests arbitrary JSON.
     const odd =
-      fullNameOf(type) === VALUE ? /^\{\s*\}$|:\s*null\b/ : /(?<!"fields"):\s*\{\s*\}|:\s*null\b/
+      fullNameOf(type) === STRUCT_VALUE
+        ? /^\{\s*\}$|:\s*null\b/
+        : /(?<!"fields"):\s*\{\s*\}|:\s*null\b/
     if (given.mayBeNative && odd.test(json.jsonOf(node)))
       given.guessNotation(
         node,
@@ -195,7 +199,7 @@ function findPrintedStruct(
   } catch (error) {
     if (!(error instanceof Mismatch) || fullNameOf(type) === LIST_VALUE) throw error
     guesses.length = count
-    const reason = `${quoted(fieldAt(error.path))} does not fit the message ${type.name}: ${error.message}`
+    const reason = `${quotedExcerpt(fieldAt(error.path))} does not fit the message ${type.name}: ${error.message}`
     given.guess(type, node, () => `is read as plain JSON, because ${reason}`)
     return undefined
   }
@@ -230,7 +234,7 @@ function anyOf(
   const inner = hasOwnForm && members.size === 1 ? members.get('value') : undefined
   const message =
     inner === undefined
-      ? messageOf(type, given, node, depth + 1, members)
+      ? messageFromJson(type, given, node, depth + 1, members)
       : nestedOf(type, given, inner, depth + 1)
   return { type_url: url, value: type.encode(message as object).finish() }
 }

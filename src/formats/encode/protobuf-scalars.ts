@@ -8,10 +8,10 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
-import { decimalOf, digitCountOf, floatOf, integerOf, twosComplement } from './numbers.ts'
-import { booleanOf, bytesOf, type NativeBytes, stringOf, symbolOf } from './scalars.ts'
+import { decimalOf, digitCountOf, floatOf, sizedIntegerOf, twosComplement } from './numbers.ts'
+import { booleanOf, binaryOf, type NativeBytes, stringOf, symbolOf } from './scalars.ts'
 import type { TextKind } from './serializer.ts'
-import { dateOf, DAY_MS, timeOfDayOf, timestampOf } from './times.ts'
+import { dateOf, DAY_MS, timeOfDayOf, utcTimestampOf } from './times.ts'
 
 export const TIMESTAMP = '.google.protobuf.Timestamp'
 export const NULL_VALUE = '.google.protobuf.NullValue'
@@ -52,7 +52,7 @@ const BASE64: NativeBytes = {
 const SCALARS: Readonly<Record<string, Scalar>> = {
   bool: { kind: 'boolean', read: ({ json }, node) => booleanOf(json, node) },
   string: { kind: 'string', read: ({ json }, node) => stringOf(json, node) },
-  bytes: { kind: 'bytes', read: (given, node) => bytesOf(given, node, BASE64) },
+  bytes: { kind: 'bytes', read: (given, node) => binaryOf(given, node, BASE64) },
   float: { kind: 'float', read: ({ json }, node) => floatOf(json, node, 'float') },
   double: { kind: 'float', read: ({ json }, node) => floatOf(json, node, 'double') },
   [CONFLUENT_DECIMAL]: {
@@ -65,7 +65,7 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
   [TIMESTAMP]: {
     kind: 'nanos',
     read({ json }, node) {
-      const count = timestampOf(json, node, 'nanos')
+      const count = utcTimestampOf(json, node, 'nanos')
       const nanos = ((count % SECOND_NANOS) + SECOND_NANOS) % SECOND_NANOS
       return { seconds: longOf((count - nanos) / SECOND_NANOS), nanos: Number(nanos) }
     },
@@ -131,7 +131,7 @@ function longOf(integer: bigint): { readonly low: number; readonly high: number 
  */
 export function integerIn(type: string, json: JsonNodes, node: number): bigint {
   const isSigned = !type.startsWith('u') && !type.startsWith('f')
-  return integerOf(json, node, type.endsWith('64') ? 64 : 32, isSigned)
+  return sizedIntegerOf(json, node, type.endsWith('64') ? 64 : 32, isSigned)
 }
 
 /**
@@ -177,7 +177,7 @@ function enumScalar(type: protobuf.Enum): Scalar {
     read({ json }, node) {
       if (json.kindOf(node) === 'null' && type.fullName === NULL_VALUE) return 0
       if (!/^-?\d+$/.test(json.textOf(node))) return symbolOf(json, node, symbols)
-      const number = Number(integerOf(json, node, 32))
+      const number = Number(sizedIntegerOf(json, node, 32))
       const isKept = features.enum_type !== 'CLOSED' || number in type.valuesById
       return isKept ? number : symbolOf(json, node, symbols)
     },

@@ -3,15 +3,15 @@
  * JSON mapping does.
  */
 import type protobuf from 'protobufjs'
-import type { JsonKind, JsonNodes } from './json-nodes.ts'
-import { inside, Mismatch } from './mismatch.ts'
+import type { JsonNodeKind, JsonNodes } from './json-nodes.ts'
+import { withPathStep, Mismatch } from './mismatch.ts'
 import { floatOf } from './numbers.ts'
 import { booleanOf, stringOf } from './scalars.ts'
 
 /** The limit on the nesting of messages. Protobuf's readers refuse deeper ones. */
 const MAX_DEPTH = 100
 
-export const VALUE = '.google.protobuf.Value'
+export const STRUCT_VALUE = '.google.protobuf.Value'
 export const STRUCT = '.google.protobuf.Struct'
 export const LIST_VALUE = '.google.protobuf.ListValue'
 
@@ -19,7 +19,7 @@ export const LIST_VALUE = '.google.protobuf.ListValue'
  * The number of the field of `Value` for each kind of JSON. Numbers are used because protobufjs's
  * copy of `struct.proto` has other field names.
  */
-const FIELDS: Readonly<Record<JsonKind, number>> = {
+const FIELDS: Readonly<Record<JsonNodeKind, number>> = {
   null: 1,
   number: 2,
   string: 3,
@@ -45,7 +45,7 @@ export function structOf(
 ): object {
   checkDepth(depth)
   const kind = json.kindOf(node)
-  const field = type.fieldsById[type.fullName === VALUE ? FIELDS[kind] : 1]
+  const field = type.fieldsById[type.fullName === STRUCT_VALUE ? FIELDS[kind] : 1]
   if (field === undefined) throw json.mismatch(node, `has no field in ${type.name}`)
   const innerOf = (inner: number): object =>
     structOf(field.resolvedType as protobuf.Type, json, inner, depth + (field.map ? 2 : 1))
@@ -53,7 +53,7 @@ export function structOf(
     try {
       return innerOf(part)
     } catch (error) {
-      throw inside(step, error)
+      throw withPathStep(step, error)
     }
   }
   const contents = (): unknown => {

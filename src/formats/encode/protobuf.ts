@@ -3,12 +3,12 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { writeIndexes } from '../decode/protobuf-indexes.ts'
-import { isOutermost, nameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
-import { listed, quoted } from '../input/record.ts'
-import { GivenValue, typesMeant } from './given-value.ts'
+import { isOutermost, messageNameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
+import { quotedList, quotedExcerpt } from '../input/record.ts'
+import { GivenValue, typesNamedInRecord } from './given-value.ts'
 import { ROOT } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
-import { hasFieldsOf, messageOf } from './protobuf-message.ts'
+import { hasFieldsOf, messageFromJson } from './protobuf-message.ts'
 import { kindsOfField } from './protobuf-scalars.ts'
 import type { Serializer } from './serializer.ts'
 
@@ -26,20 +26,20 @@ export async function protobufSerializer(
 ): Promise<Serializer> {
   const messages = await ProtobufMessages.of(schema, (await import('protobufjs')).default)
   const all = [...messages.own.keys()]
-  const usual = message === undefined ? all[0] : messages.named(message, onNote)
-  if (usual === undefined || !messages.own.has(usual)) {
-    const names = listed(all.map(nameOf))
+  const defaultType = message === undefined ? all[0] : messages.named(message, onNote)
+  if (defaultType === undefined || !messages.own.has(defaultType)) {
+    const names = quotedList(all.map(messageNameOf))
     throw new InvalidInputError(
-      `it has no message${names === '' ? '' : ` ${quoted(message ?? '')}, only ${names}`}`,
+      `it has no message${names === '' ? '' : ` ${quotedExcerpt(message ?? '')}, only ${names}`}`,
     )
   }
-  const candidates = message === undefined ? all : [usual]
+  const candidates = message === undefined ? all : [defaultType]
   const indexesOf = memoized((type: protobuf.Type) => {
     const path = messages.own.get(type) ?? []
     if (messages.countsMaps(path)) {
       const [, other] = messages.at(path)
       onNote(
-        `${nameOf(type)} gets the message indexes ${path.join('.')}, which count the maps before it; Java's deserializer may find ${other === undefined ? 'no message' : nameOf(other)} there, unless the schema declares its nested messages before its maps`,
+        `${messageNameOf(type)} gets the message indexes ${path.join('.')}, which count the maps before it; Java's deserializer may find ${other === undefined ? 'no message' : messageNameOf(other)} there, unless the schema declares its nested messages before its maps`,
       )
     }
     return writeIndexes(path)
@@ -48,15 +48,15 @@ export async function protobufSerializer(
     type: 'PROTOBUF',
     kinds: ['nested'],
     fields: new Map(
-      usual.fieldsArray.map((field) => [
+      defaultType.fieldsArray.map((field) => [
         field.name,
         { kinds: kindsOfField(field), isOptional: !field.required },
       ]),
     ),
     isOpen: false,
     write(given, out) {
-      const { type, value } = chooseMessage(usual, candidates, given)
-      if (given.typeAt(ROOT) !== undefined) given.writesAs(ROOT, nameOf(type))
+      const { type, value } = chooseMessage(defaultType, candidates, given)
+      if (given.typeAt(ROOT) !== undefined) given.writesAs(ROOT, messageNameOf(type))
       out.bytes(indexesOf(type))
       out.bytes(type.encode(value).finish())
     },
@@ -70,28 +70,31 @@ const outermostOf = memoized((all: readonly protobuf.Type[]) => all.filter(isOut
  * names is preferred to `defaultType`.
  */
 function chooseMessage(
-  usual: protobuf.Type,
+  defaultType: protobuf.Type,
   all: readonly protobuf.Type[],
   given: GivenValue,
 ): { readonly type: protobuf.Type; readonly value: object } {
   const name = given.typeAt(ROOT)
-  const named = name === undefined ? [] : typesMeant(name, all, nameOf)
-  const type = named[0] ?? usual
+  const named = name === undefined ? [] : typesNamedInRecord(name, all, messageNameOf)
+  const type = named[0] ?? defaultType
   try {
-    const value = messageOf(type, given, ROOT)
-    if (given.notes(type)) noteRival(type, named.length > 0 ? named : outermostOf(all), given)
+    const value = messageFromJson(type, given, ROOT)
+    if (given.wantsGuess(type))
+      noteAmbiguousType(type, named.length > 0 ? named : outermostOf(all), given)
     return { type, value }
   } catch (error) {
     // A program may have changed the value into another message without updating its `valueType`,
     // so the other candidates are tried.
-    const other = [...named, usual].find((each) => each !== type && fits(each, given))
+    const other = [...named, defaultType].find((each) => each !== type && fits(each, given))
     given.guesses.length = 0
-    if (other !== undefined) return { type: other, value: messageOf(other, given, ROOT) }
+    if (other !== undefined) return { type: other, value: messageFromJson(other, given, ROOT) }
     const isOfOther = error instanceof Mismatch && !hasFieldsOf(type, given.json, ROOT)
     if (!isOfOther || named.length > 0 || all.length === 1) throw error
-    const others = listed(all.filter((each) => each !== type).map((each) => `#${nameOf(each)}`))
+    const others = quotedList(
+      all.filter((each) => each !== type).map((each) => `#${messageNameOf(each)}`),
+    )
     throw error.withHint(
-      `the first message, ${nameOf(type)}, was taken; for another, add one of ${others} to the subject or the file`,
+      `the first message, ${messageNameOf(type)}, was taken; for another, add one of ${others} to the subject or the file`,
     )
   }
 }
@@ -100,21 +103,25 @@ function chooseMessage(
  * Records a guess, which becomes a note to the user, if the value also fits another of these
  * message types.
  */
-function noteRival(type: protobuf.Type, all: readonly protobuf.Type[], given: GivenValue): void {
-  const rival = all.find((each) => each !== type && fits(each, given))
-  if (rival === undefined) return
+function noteAmbiguousType(
+  type: protobuf.Type,
+  all: readonly protobuf.Type[],
+  given: GivenValue,
+): void {
+  const alternative = all.find((each) => each !== type && fits(each, given))
+  if (alternative === undefined) return
   given.guess(
     type,
     ROOT,
     () =>
-      `is written as ${nameOf(type)}, but fits ${nameOf(rival)} too; #${nameOf(rival)} after the subject or the file chooses that message`,
+      `is written as ${messageNameOf(type)}, but fits ${messageNameOf(alternative)} too; #${messageNameOf(alternative)} after the subject or the file chooses that message`,
   )
 }
 
 function fits(type: protobuf.Type, { json, notation, author }: GivenValue): boolean {
   if (!hasFieldsOf(type, json, ROOT)) return false
   try {
-    messageOf(type, new GivenValue(json, notation, author), ROOT)
+    messageFromJson(type, new GivenValue(json, notation, author), ROOT)
     return true
   } catch (error) {
     if (error instanceof Mismatch) return false

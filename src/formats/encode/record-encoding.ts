@@ -6,7 +6,7 @@
 import { nameFinder } from '../../base/text/name-like.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { InputSchemas } from '../input/columns.ts'
-import { once, type RecordGroup } from '../input/record.ts'
+import { withoutRepeatedNotes, type RecordGroup } from '../input/record.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { chooseSchema, type SchemaChoice, type SchemaOptions } from './chosen-schema.ts'
 import { PartEncoder } from './part-encoder.ts'
@@ -16,7 +16,7 @@ import type { PartOptions } from './part-reader.ts'
  * The size of encoded rows at which they are passed on. A schema's defaults can make rows far
  * larger than their input.
  */
-const MAX_HELD_BYTES = 1024 * 1024
+const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /**
  * Encodes the keys and values of rows in place, and yields the rows in ranges. If a row does not
@@ -44,7 +44,7 @@ export async function recordEncodingOf(
   choices: Readonly<Record<'key' | 'value', SchemaChoice | undefined>>,
   given: SchemaOptions & Pick<PartOptions, 'notation' | 'isDecoded'>,
 ): Promise<RecordEncoding> {
-  const options = { ...given, onNote: once(given.onNote), noted: new Set() }
+  const options = { ...given, onNote: withoutRepeatedNotes(given.onNote), noted: new Set() }
   const key = choices.key && (await chooseSchema('key', choices.key, options))
   const value = choices.value && (await chooseSchema('value', choices.value, options))
   const fields = [...(value?.serializer.fields.keys() ?? [])]
@@ -68,7 +68,7 @@ export async function recordEncodingOf(
       return function* ({ table, start, end }) {
         for (let row = start; row < end; start = row) {
           try {
-            for (out.length = 0; row < end && out.length < MAX_HELD_BYTES; row++) {
+            for (out.length = 0; row < end && out.length < MAX_BUFFERED_BYTES; row++) {
               keys?.encode(table, row, out)
               values?.encode(table, row, out)
             }

@@ -8,7 +8,7 @@ import type { Schema } from '../../schema-types/schema.ts'
 import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import { Registry, RegistryRefusal } from '../decode/registry.ts'
 import { SchemaRegistryError } from '../decode/registry-error.ts'
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { isSameSchema, type SchemaWithId, type Subjects } from './subjects.ts'
 
 interface Version extends RegisteredSchema {
@@ -70,7 +70,9 @@ export class RegistrySubjects implements Subjects {
     const body = await this.#bodyOf(subject, schema)
     const added = body && (await this.#ask<Version>(`${pathOf(subject)}/versions`, 'id', body))
     if (added !== undefined) return { ...(await this.#find(subject, schema)), ...added, schema }
-    throw new SchemaRegistryError(`${this.place} has not added the schema to ${quoted(subject)}`)
+    throw new SchemaRegistryError(
+      `${this.place} has not added the schema to ${quotedExcerpt(subject)}`,
+    )
   }
 
   /**
@@ -79,7 +81,7 @@ export class RegistrySubjects implements Subjects {
    */
   async checkNew(subject: string, schema: Schema): Promise<void> {
     const refusal = (reason: string): SchemaRegistryError =>
-      new SchemaRegistryError(`the schema cannot be added to ${quoted(subject)}: ${reason}`)
+      new SchemaRegistryError(`the schema cannot be added to ${quotedExcerpt(subject)}: ${reason}`)
     try {
       await (await parseSchema(schema)).validate?.()
     } catch (error) {

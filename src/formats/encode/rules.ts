@@ -5,13 +5,13 @@
  */
 import { InvalidInputError } from '../../base/errors.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
-import { listed, quoted } from '../input/record.ts'
+import { quotedList, quotedExcerpt } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 import type { SchemaWithId } from './subjects.ts'
 import { taggedInAvro } from './tagged/avro.ts'
 import { taggedInJson } from './tagged/json-schema.ts'
 import { taggedInProtobuf } from './tagged/protobuf.ts'
-import { type FindTagged, tagTest, withReferences } from './tagged/tags.ts'
+import { type FindTagged, tagTest, reachableSchemas } from './tagged/tags.ts'
 
 /** One rule of a schema's `ruleSet`, as the registry returns it. */
 type Rule = Readonly<Record<string, unknown>>
@@ -42,7 +42,8 @@ export async function ruleChecksOf(
   const ofType = (type: string): Rule[] => rules.filter((rule) => typeOf(rule) === type)
   const transforms = rules.filter((rule) => !encrypts(rule) && rule['kind'] === 'TRANSFORM')
   const others = rules.filter((rule) => !encrypts(rule) && !transforms.includes(rule)).map(nameOf)
-  if (others.length > 0) onNote(`the schema has rules that kafkats does not run: ${listed(others)}`)
+  if (others.length > 0)
+    onNote(`the schema has rules that kafkats does not run: ${quotedList(others)}`)
   const ofFields = isEncrypted
     ? []
     : [...ofType('ENCRYPT'), ...transforms].filter((it) => maySelectFields(it, version))
@@ -55,7 +56,7 @@ export async function ruleChecksOf(
 function payloadCheck(rule: Rule): RuleCheck {
   return () => {
     throw new Mismatch(
-      `the rule ${quoted(nameOf(rule))} of its schema encrypts all its bytes, which kafkats cannot do`,
+      `the rule ${quotedExcerpt(nameOf(rule))} of its schema encrypts all its bytes, which kafkats cannot do`,
       'copy encrypted records without a decoder and without a schema',
     )
   }
@@ -80,7 +81,7 @@ async function fieldCheck(rule: Rule, { schema, metadata }: SchemaWithId): Promi
     const path = find(bytes)
     if (path === undefined) return
     throw new Mismatch(
-      `the rule ${quoted(nameOf(rule))} of its schema ${does} fields, which kafkats cannot do`,
+      `the rule ${quotedExcerpt(nameOf(rule))} of its schema ${does} fields, which kafkats cannot do`,
       `if the input has those fields ${done} already, add --already-encrypted`,
       path,
     )
@@ -112,7 +113,7 @@ function maySelectFields(rule: Rule, { schema, metadata }: SchemaWithId): boolea
   const tags = tagsOf(rule)
   if (tags.length === 0) return true
   const texts = [
-    ...withReferences(schema).map(({ text }) => text),
+    ...reachableSchemas(schema).map(({ text }) => text),
     JSON.stringify(metadata ?? null),
   ]
   return tags.some((tag) =>

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { LETTER_T } from '../../base/text/json-scan.ts'
 import { exactBytesOf } from '../input/json/record-fields.ts'
-import { listed } from '../input/record.ts'
+import { quotedList } from '../input/record.ts'
 import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
@@ -66,7 +66,7 @@ export function nativeBytesOf(json: JsonNodes, node: number, native: NativeBytes
  * Reads bytes from `{"base64":"…"}` or from a string. A string is UTF-8 text, unless `--bytea` or
  * `--native-json` gives it another notation.
  */
-export function bytesOf(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
+export function binaryOf(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
   const { json } = given
   if (json.kindOf(node) === 'string') return bytesOfText(given, node, native)
   try {
@@ -82,5 +82,5 @@ export function bytesOf(given: GivenValue, node: number, native: NativeBytes): U
 export function symbolOf(json: JsonNodes, node: number, all: ReadonlyMap<string, number>): number {
   const number = json.kindOf(node) === 'string' ? all.get(json.textOf(node)) : undefined
   if (number !== undefined) return number
-  throw json.mismatch(node, `is not one of ${listed([...all.keys()])}`)
+  throw json.mismatch(node, `is not one of ${quotedList([...all.keys()])}`)
 }

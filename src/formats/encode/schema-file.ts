@@ -1,6 +1,6 @@
 import type { Schema } from '../../schema-types/schema.ts'
 import { schemaTypeOf } from '../decode/schema-type.ts'
-import { schemasIn } from '../decode/schemas.ts'
+import { schemasInFiles } from '../decode/schemas.ts'
 
 /**
  * The paths of Protobuf's well-known imports. Projects often have copies of these files, but
@@ -17,7 +17,7 @@ export async function readSchemaFile(
   onNote: (text: string) => void,
   message?: string,
 ): Promise<Schema> {
-  const schema = await schemasIn(path, onNote, message)(undefined, '')
+  const schema = await schemasInFiles(path, onNote, message)(undefined, '')
   return asRegistered(schema, schemaTypeOf(schema))
 }
 

@@ -2,7 +2,7 @@
  * The interface that the serializers of Avro, Protobuf and JSON Schema implement. An append with a
  * schema uses it to encode keys and values.
  */
-import { listed } from '../input/record.ts'
+import { quotedList } from '../input/record.ts'
 import type { RowBuffer } from '../input/row-buffer.ts'
 import type { GivenValue } from './given-value.ts'
 import { Mismatch } from './mismatch.ts'
@@ -17,7 +17,7 @@ export type TextKind =
   | ('date' | 'time' | TimestampKind)
 
 /** The facts about a schema's field that are needed to convert a table's cells for it. */
-export interface FieldType {
+export interface SerializerField {
   /**
    * The kinds that the field accepts. A union has several, and a field that accepts anything has
    * none.
@@ -31,7 +31,7 @@ export interface Serializer {
   readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
   readonly kinds: readonly TextKind[]
   /** The top-level fields, by name. Empty unless the schema describes objects. */
-  readonly fields: ReadonlyMap<string, FieldType>
+  readonly fields: ReadonlyMap<string, SerializerField>
   /** Whether an object may also have members that are not in `fields`. */
   readonly isOpen: boolean
   /** Writes the encoded value, which follows the schema id in the wire format. Throws Mismatch. */
@@ -41,6 +41,6 @@ export interface Serializer {
 export const NO_SUCH_FIELD = 'the schema has no such field'
 
 export function unknownField(name: string, known: readonly string[]): Mismatch {
-  const hint = known.length === 0 ? undefined : `the fields are ${listed(known)}`
+  const hint = known.length === 0 ? undefined : `the fields are ${quotedList(known)}`
   return new Mismatch(NO_SUCH_FIELD, hint, [name])
 }

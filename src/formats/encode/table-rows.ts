@@ -8,9 +8,9 @@ import type { TableOrigin } from '../input/origin.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { Cells, takesText } from './cells.ts'
 import { type JsonNodes, ROOT } from './json-nodes.ts'
-import { inside, Mismatch } from './mismatch.ts'
+import { withPathStep, Mismatch } from './mismatch.ts'
 import type { PlainCells } from './plain-cells.ts'
-import type { FieldType, Serializer } from './serializer.ts'
+import type { SerializerField, Serializer } from './serializer.ts'
 
 /** The column names that pandas gives to an unnamed index. */
 const PANDAS_INDEX = /^(?:Unnamed: 0(?:\.\d+)?|__index_level_0__)$/
@@ -21,7 +21,7 @@ interface Column {
   readonly nameStart: number
   readonly nameEnd: number
   /** The column's field; undefined if the schema has none of that name. */
-  readonly field: FieldType | undefined
+  readonly field: SerializerField | undefined
   readonly takesNull: boolean
   readonly plain: PlainCells | undefined
 }
@@ -65,25 +65,25 @@ export class TableRows {
       const field = fields.get(name)
       // The column of the key or timestamp is stored in the record itself, so the schema needs no
       // field for it.
-      const isElsewhere = column === layout.key || column === layout.timestamp
+      const isKeyOrTimestamp = column === layout.key || column === layout.timestamp
       const isIndex = (column === 0 && header === '') || PANDAS_INDEX.test(header)
-      const hasNoPlace = field === undefined && !isOpen && fields.size > 0
-      if (hasNoPlace && isIndex && !isElsewhere) {
+      const lacksField = field === undefined && !isOpen && fields.size > 0
+      if (lacksField && isIndex && !isKeyOrTimestamp) {
         const which =
           header === '' ? 'the first column has no name, so it' : `the column "${header}"`
         onNote(`${which} is taken for the index that pandas writes, and is left out`)
       }
-      if (isOpen && isIndex && field === undefined && !isElsewhere)
+      if (isOpen && isIndex && field === undefined && !isKeyOrTimestamp)
         onNote(
           `the column "${header}" stays in the values; if it is the index of pandas, save the table with index=False`,
         )
-      if (hasNoPlace && (isElsewhere || isIndex)) this.changesRows = true
+      if (lacksField && (isKeyOrTimestamp || isIndex)) this.changesRows = true
       else this.#addColumn(header, name, field)
       for (const row of text?.sample ?? []) cells?.learn(row[column] ?? '', field?.kinds ?? [])
     }
   }
 
-  #addColumn(header: string, name: string, field: FieldType | undefined): void {
+  #addColumn(header: string, name: string, field: SerializerField | undefined): void {
     const nameStart = this.#names.length
     this.#names.text(JSON.stringify(name))
     this.#columns.set(header, {
@@ -123,7 +123,7 @@ export class TableRows {
           try {
             buffer.text(this.#cellJson(row, node, column.field, this.#cells) ?? '')
           } catch (error) {
-            throw inside(column.header, error)
+            throw withPathStep(column.header, error)
           }
           end = buffer.length
           if (end === start) continue
@@ -157,7 +157,12 @@ export class TableRows {
    * Converts a cell to the JSON of its field. Returns undefined for an empty cell of an optional
    * field, which is left out.
    */
-  #cellJson(row: JsonNodes, node: number, field: FieldType, cells: Cells): string | undefined {
+  #cellJson(
+    row: JsonNodes,
+    node: number,
+    field: SerializerField,
+    cells: Cells,
+  ): string | undefined {
     const { kinds, isOptional } = field
     const text = row.kindOf(node) === 'null' ? undefined : row.textOf(node)
     if (text === '' && takesText(kinds) && kinds.includes('null')) {

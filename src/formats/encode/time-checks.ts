@@ -17,7 +17,7 @@ export const TIME_FORMATS = {
   'date-time': new RegExp(`^${DATE}T${TIME}$`, 'i'),
 }
 
-export type TimeFormat = keyof typeof TIME_FORMATS
+export type Rfc3339Format = keyof typeof TIME_FORMATS
 
 const EXAMPLES = { date: '2026-01-31', time: '13:05:00Z', 'date-time': '2026-01-31T13:05:00Z' }
 const PER_SECOND = { s: 1, millis: 1e3, micros: 1e6, nanos: 1e9 }
@@ -37,7 +37,7 @@ const DAY_SECONDS = 86_400
 
 type Unit = keyof typeof PER_SECOND
 
-export function lacksFormat(format: TimeFormat): string {
+export function lacksFormatText(format: Rfc3339Format): string {
   return `is written as it is, but lacks the format ${format}, so consumers may refuse it; write it like ${EXAMPLES[format]}`
 }
 
@@ -50,10 +50,10 @@ export function checkTimeFormat(
   given: GivenValue,
   node: number,
   field: unknown,
-  format: TimeFormat,
+  format: Rfc3339Format,
 ): void {
-  if (given.notes(field) && !TIME_FORMATS[format].test(given.json.textOf(node)))
-    given.guess(field, node, () => lacksFormat(format))
+  if (given.wantsGuess(field) && !TIME_FORMATS[format].test(given.json.textOf(node)))
+    given.guess(field, node, () => lacksFormatText(format))
 }
 
 /**
@@ -68,7 +68,7 @@ export function checkUnit(
   what: 'date' | 'time' | 'timestamp' | 'local-timestamp',
   unit: Unit,
 ): void {
-  if (!given.notes(field)) return
+  if (!given.wantsGuess(field)) return
   const { json } = given
   const count = findSmallInteger(json, node) ?? Number(json.textOf(node))
   const doubt =

@@ -40,14 +40,14 @@ export function dateOf(json: JsonNodes, node: number): number {
 }
 
 /** Reads a timestamp, as a count of `unit` since 1970. A time without a zone is in UTC. */
-export function timestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
+export function utcTimestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
   const ms = parseDateTime(json.textOf(node))
   if (ms !== undefined) return inUnit(json, node, ms, unit)
   throw json.mismatch(node, 'is not a timestamp', 'give one such as 2026-01-31T12:00:00Z')
 }
 
 export function localTimestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
-  const count = timestampOf(json, node, unit)
+  const count = utcTimestampOf(json, node, unit)
   if (!OTHER_ZONE.test(json.textOf(node))) return count
   throw json.mismatch(node, 'has a time zone, but the field is a local time')
 }

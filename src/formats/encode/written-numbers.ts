@@ -1,4 +1,4 @@
-import { quoted } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 
 /** A decimal mark. */
@@ -70,22 +70,23 @@ export class WrittenNumbers {
     const marks = this.#marks
     if (this.#assumed !== undefined && marks.has(',')) {
       throw new Mismatch(
-        `${quoted(text)} shows that decimals have a comma, but earlier cells such as ${quoted(this.#assumed)} were read with a decimal point`,
+        `${quotedExcerpt(text)} shows that decimals have a comma, but earlier cells such as ${quotedExcerpt(this.#assumed)} were read with a decimal point`,
         NO_SEPARATORS,
       )
     }
     if (withPoint === undefined || withComma === undefined || withPoint === withComma)
       return withPoint ?? withComma
-    const shown = marks.size !== 1 ? undefined : marks.has('.') ? withPoint : withComma
+    const withKnownMark = marks.size !== 1 ? undefined : marks.has('.') ? withPoint : withComma
     // An integer is seldom written with three decimal places, so that reading stays ambiguous
     // whatever the other columns show.
-    if (shown !== undefined && !(isInteger && shown.includes('.'))) return shown
+    if (withKnownMark !== undefined && !(isInteger && withKnownMark.includes('.')))
+      return withKnownMark
     if (marks.size === 0 && !this.#expectsCommas && !isInteger && text.includes('.')) {
       this.#assumed = text
       return withPoint
     }
     throw new Mismatch(
-      `${quoted(text)} is ambiguous, because it may be ${withPoint} or ${withComma}`,
+      `${quotedExcerpt(text)} is ambiguous, because it may be ${withPoint} or ${withComma}`,
       isInteger ? NO_SEPARATORS : `${NO_SEPARATORS}; if these are decimal places, write ${text}0`,
     )
   }

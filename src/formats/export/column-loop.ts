@@ -7,14 +7,14 @@ import { type Loops, newLoops } from '../../base/platform/loops.ts'
 import { JsonLoop } from '../../base/text/json-loop.ts'
 import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
 import type { JsonValue } from '../decode/json-text.ts'
-import { plainOf } from './loop-values.ts'
+import { plainValuesOf } from './loop-values.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
 /**
  * A field of the schema. Fields are listed depth first, so each is followed by the fields inside
  * it.
  */
-export interface LoopField {
+export interface ColumnLoopField {
   readonly name: string
   readonly type: ColumnType
   /** The definition level of a null in this field. */
@@ -91,13 +91,13 @@ const MAX_ROOM_BYTES = 64 * 1024
 const spares: Loops[] = []
 const MAX_SPARES = 2
 
-function kindOf({ type, leaf }: LoopField): number {
+function kindOf({ type, leaf }: ColumnLoopField): number {
   if (type.kind === 'record' && leaf !== undefined) return KINDS.indexOf('empty object')
   if (type.kind === 'decimal' && type.precision > MAX_PRECISION) return KINDS.indexOf('string')
   return KINDS.indexOf(READ_AS[type.kind] ?? type.kind)
 }
 
-function nameOf({ name }: LoopField): Buffer {
+function nameOf({ name }: ColumnLoopField): Buffer {
   return Buffer.from(`${JSON.stringify(name)}:`)
 }
 
@@ -108,7 +108,7 @@ function nameOf({ name }: LoopField): Buffer {
  * @param isTyped whether the JSON was decoded with a schema, and so needs no normalizing
  */
 export function findColumnLoop(
-  fields: readonly LoopField[],
+  fields: readonly ColumnLoopField[],
   isTyped: boolean,
 ): ColumnLoop | undefined {
   if (fields.length > MAX_FIELDS || fields.some((field) => kindOf(field) === -1)) return undefined
@@ -123,7 +123,7 @@ export function findColumnLoop(
  */
 export class ColumnLoop {
   hasRows = false
-  readonly #fields: readonly LoopField[]
+  readonly #fields: readonly ColumnLoopField[]
   readonly #isTyped: boolean
   readonly #loops: Loops
   readonly #add: Calls['columnsAdd']
@@ -133,7 +133,7 @@ export class ColumnLoop {
   readonly #address: number
   readonly #roomBytes: number
 
-  constructor(loops: Loops, fields: readonly LoopField[], isTyped: boolean) {
+  constructor(loops: Loops, fields: readonly ColumnLoopField[], isTyped: boolean) {
     this.#isTyped = isTyped
     const calls = loops.calls as Calls
     this.#fields = fields
@@ -190,7 +190,7 @@ export class ColumnLoop {
       const flags = view.getInt32(at + FLAGS_POSITION, true)
       nulls.wasAbsent ||= (flags & WAS_ABSENT) !== 0
       nulls.wasNull ||= (flags & WAS_NULL) !== 0
-      const plain = plainOf(type, this.#memory.subarray(values, valuesEnd), this.#isTyped)
+      const plain = plainValuesOf(type, this.#memory.subarray(values, valuesEnd), this.#isTyped)
       leaf?.addRows(new DataView(view.buffer, levels, levelsEnd - levels), plain)
     }
   }

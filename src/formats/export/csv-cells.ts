@@ -20,7 +20,7 @@ import {
   pieceEscaper,
 } from '../../base/text/text-pieces.ts'
 import type { Encoding } from '../../sources/read/record-json.ts'
-import { ByteRange } from '../../sources/read/record-view.ts'
+import { ByteView } from '../../sources/read/record-view.ts'
 
 /** The character between the cells of a row: a comma in CSV, and a tab in TSV. */
 export type Delimiter = ',' | '\t'
@@ -39,7 +39,7 @@ const FORMULA_STARTS = tableOf('=+-@')
 const SIGNED_NUMBER = /^[+-](?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 const MAX_NUMBER_BYTES = 400
 
-const text = new ByteRange()
+const text = new ByteView()
 
 /** Writes cells straight from bytes. A library would need a string for each cell, which takes most of the time. */
 export class CsvCells {
@@ -81,7 +81,7 @@ export class CsvCells {
   finish(out: TextBuffer, length: number): void {
     const first = out.byteAt(length)
     if (first === undefined || (first >= ZERO && first <= NINE)) return
-    const written = ByteRange.of(Buffer.from(out.since(length)))
+    const written = ByteView.of(Buffer.from(out.since(length)))
     out.truncate(length)
     this.write(out, written)
   }
@@ -91,7 +91,7 @@ export class CsvCells {
    * file. If `wanted` is `utf8` and the bytes are not, they are written as base64, or as hex if the
    * base64 would look like a formula.
    */
-  write(out: TextBuffer, range: ByteRange, wanted: Encoding = 'utf8'): Encoding | 'escaped' {
+  write(out: TextBuffer, range: ByteView, wanted: Encoding = 'utf8'): Encoding | 'escaped' {
     if (range.length < 0) return wanted
     if (wanted === 'utf8') {
       if (this.#writePlain(out, range.source, range.start, range.end, this.#specialInBytes))
@@ -115,7 +115,7 @@ export class CsvCells {
   writeString(out: TextBuffer, json: Buffer, start: number, end: number): void {
     if (this.#writePlain(out, json, start + 1, end - 1, this.#specialInString)) return
     if (hasEscapes(json, start, end))
-      this.write(out, ByteRange.of(Buffer.from(stringAt(json, start, end))))
+      this.write(out, ByteView.of(Buffer.from(stringAt(json, start, end))))
     else this.write(out, text.set(json, start + 1, end - start - 2))
   }
 
@@ -140,7 +140,7 @@ export class CsvCells {
    * Writes a text, with quotes if it needs them. Returns false, and writes nothing, if the bytes
    * are not UTF-8.
    */
-  #writeText(out: TextBuffer, { source, start, end }: ByteRange, isEscaped: boolean): boolean {
+  #writeText(out: TextBuffer, { source, start, end }: ByteView, isEscaped: boolean): boolean {
     const isLarge = end - start >= LARGE_BYTES
     if (isLarge && !isUtf8(source.subarray(start, end))) return false
     const needsQuotes = this.#needsQuotes
@@ -162,7 +162,7 @@ export class CsvCells {
  * Whether a spreadsheet might run a text as a formula. It may skip blanks and control characters
  * before one. A sign alone and a signed number are harmless.
  */
-function looksLikeFormula({ source, start, end }: ByteRange): boolean {
+function looksLikeFormula({ source, start, end }: ByteView): boolean {
   while (start < end && (source[start] ?? 0) <= BLANK) start++
   if (end - start < 2 || FORMULA_STARTS[source[start] ?? 0] !== 1) return false
   return (

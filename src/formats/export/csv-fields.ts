@@ -14,18 +14,24 @@ import {
   QUOTE,
 } from '../../base/text/json-scan.ts'
 import type { TextBuffer } from '../../base/text/text-buffer.ts'
-import { ByteRange, type RecordView } from '../../sources/read/record-view.ts'
+import { ByteView, type RecordView } from '../../sources/read/record-view.ts'
 import { type ColumnType, TypedValue } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { findJsonRange, JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'
 import type { CsvCells } from './csv-cells.ts'
-import { fieldTypeOf, findTimeWriter, hasTimes, jsonWriter, type TimesWriter } from './csv-times.ts'
+import {
+  fieldTypeOf,
+  findTimeWriter,
+  hasTimeColumns,
+  jsonTimesWriter,
+  type TimesWriter,
+} from './csv-times.ts'
 import {
   type DecodedTypes,
   guessTest,
   isUndecoded,
-  otherTypeError,
+  typeMismatchError,
   type Part,
 } from './decoded-types.ts'
 
@@ -36,13 +42,13 @@ import {
 const UNCLEAR_NAME = /^$|^\s|\s$|[.[\p{Cc}\p{Surrogate}]/u
 const NUMBER_KINDS: readonly ColumnType['kind'][] = ['int', 'integer', 'long', 'float', 'double']
 
-const range = new ByteRange()
+const range = new ByteView()
 
 /**
  * The CSV columns of either the decoded keys or the decoded values. The cells are copied from the
  * decoder's text or JSON, so numbers keep all their digits.
  */
-export class CsvFields {
+export class DecodedCsvColumns {
   readonly names: readonly string[]
   readonly #part: Part
   readonly #cells: CsvCells
@@ -67,7 +73,7 @@ export class CsvFields {
    * InvalidInputError if it does not fit the columns.
    */
   write(out: TextBuffer, view: RecordView): void {
-    if (!this.#write(out, view)) throw otherTypeError(view, this.#part)
+    if (!this.#write(out, view)) throw typeMismatchError(view, this.#part)
   }
 
   #write(out: TextBuffer, view: RecordView): boolean {
@@ -142,10 +148,10 @@ class Field {
     const width = this.#fields.reduce((sum, field) => sum + field.#empty.length, 0)
     this.#empty = zeroedBuffer(Math.max(width, 1)).fill(cells.delimiter)
     this.#needsPoint = hasSchema && (type.kind === 'double' || type.kind === 'float')
-    this.#hasTimes = hasTimes(type)
+    this.#hasTimes = hasTimeColumns(type)
     this.#takesNumbers = NUMBER_KINDS.includes(type.kind) && !this.#hasTimes
     this.#writeTimes =
-      this.#hasTimes && type.kind === 'list' ? jsonWriter(type) : findTimeWriter(type)
+      this.#hasTimes && type.kind === 'list' ? jsonTimesWriter(type) : findTimeWriter(type)
   }
 
   writeEmpty(out: TextBuffer): void {
@@ -174,7 +180,7 @@ class Field {
     else if (members === undefined) {
       const fits =
         !isUntyped ||
-        this.#takesAll(first) ||
+        this.#acceptsAll(first) ||
         typeWithJson(this.#type, bytes, start, end) === this.#type
       if (!fits) return false
       this.#writeCell(out, bytes, start, end, from)
@@ -197,7 +203,7 @@ class Field {
    * same for all types of numbers and of list items, so a new such type does not force the export
    * to start again.
    */
-  #takesAll(first: number): boolean {
+  #acceptsAll(first: number): boolean {
     const kind = this.#kind
     if (kind === 'json') return true
     switch (first) {

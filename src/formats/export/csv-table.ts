@@ -1,23 +1,23 @@
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
-import { ByteRange, type RecordView } from '../../sources/read/record-view.ts'
+import { ByteView, type RecordView } from '../../sources/read/record-view.ts'
 import type { ColumnKinds } from './column-kinds.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
-import { CsvFields } from './csv-fields.ts'
-import { TimeFormat } from './csv-times.ts'
-import { CommonColumns, type CsvOptions, headerLine } from './csv.ts'
+import { DecodedCsvColumns } from './csv-fields.ts'
+import { CsvTimeFormat } from './csv-times.ts'
+import { CommonColumns, type CsvExportOptions, headerLine } from './csv.ts'
 import { type DecodedTypes, isUndecoded, type Part } from './decoded-types.ts'
 import {
-  columnsOf,
+  exportColumnsOf,
   type ExportWriter,
   textWriter,
   TOMBSTONE_COLUMN,
-  UNDECODED,
+  UNDECODED_COLUMNS,
   withTextPieces,
 } from './row.ts'
 
 /** The settings of {@link csvTableWriter} as plain data, which can be sent to a worker thread. */
-export interface CsvTableJob extends CsvOptions {
+export interface CsvTableJob extends CsvExportOptions {
   readonly format: 'csv table'
   readonly delimiter: Delimiter
   readonly kinds: ColumnKinds
@@ -25,7 +25,7 @@ export interface CsvTableJob extends CsvOptions {
 }
 
 const PARTS = ['key', 'value'] as const
-const RECORD_TIME = new TimeFormat({ kind: 'timestamp', unit: 'MILLIS', isUtc: true })
+const RECORD_TIME = new CsvTimeFormat({ kind: 'timestamp', unit: 'MILLIS', isUtc: true })
 
 /**
  * Returns the writer of CSV or TSV with a column for each field of the decoded keys or values. A
@@ -54,12 +54,12 @@ class CsvTable {
   readonly #job: CsvTableJob
   readonly #cells: CsvCells
   readonly #common: CommonColumns
-  readonly #fields: Readonly<Record<Part, CsvFields | undefined>>
+  readonly #fields: Readonly<Record<Part, DecodedCsvColumns | undefined>>
 
   constructor(job: CsvTableJob) {
     const cells = new CsvCells(job.delimiter, job.escapeFormulas)
-    const fieldsOf = (part: Part): CsvFields | undefined =>
-      job.kinds[part] === 'decoded' ? new CsvFields(part, job.types, cells) : undefined
+    const fieldsOf = (part: Part): DecodedCsvColumns | undefined =>
+      job.kinds[part] === 'decoded' ? new DecodedCsvColumns(part, job.types, cells) : undefined
     this.#job = job
     this.#cells = cells
     this.#common = new CommonColumns(cells)
@@ -69,17 +69,20 @@ class CsvTable {
   header(): string {
     const { isLabelled, types, delimiter } = this.#job
     const names = [
-      ...columnsOf(isLabelled).flatMap(
+      ...exportColumnsOf(isLabelled).flatMap(
         (name) =>
           (name === 'key' || name === 'value' ? this.#fields[name]?.names : undefined) ?? name,
       ),
       TOMBSTONE_COLUMN,
       ...PARTS.flatMap((part) => (this.#fields[part] === undefined ? `${part}Encoding` : [])),
-      ...types.undecoded.flatMap((part) => [UNDECODED[part], `${UNDECODED[part]}Encoding`]),
+      ...types.undecoded.flatMap((part) => [
+        UNDECODED_COLUMNS[part],
+        `${UNDECODED_COLUMNS[part]}Encoding`,
+      ]),
     ]
     const cellOf = (name: string): string => {
       const out = new TextBuffer()
-      this.#cells.write(out, ByteRange.of(Buffer.from(name)))
+      this.#cells.write(out, ByteView.of(Buffer.from(name)))
       return out.toString()
     }
     return headerLine(names.map(cellOf), delimiter)
@@ -88,7 +91,7 @@ class CsvTable {
   write(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
     const cells = this.#cells
     const { delimiter } = cells
-    this.#common.writePlace(out, view, from)
+    this.#common.writeLocation(out, view, from)
     const before = out.length
     if (view.timestamp !== -1 && view.timestamp !== -1n) RECORD_TIME.write(out, view.timestamp)
     cells.finish(out, before)

@@ -14,7 +14,7 @@ import {
 } from '../../base/text/json-scan.ts'
 import type { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { TimeType } from '../../sources/read/time-type.ts'
-import { anyColumnTest, type ColumnType, type RecordType } from '../decode/column-type.ts'
+import { anyColumnTest, type ColumnType, type RecordColumnType } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { exactNumberAt } from '../decode/json-type.ts'
 import { doesNotFit } from './leaf-types.ts'
@@ -33,7 +33,7 @@ const protobufMembers = new JsonMembers(['seconds', 'nanos'])
  * Writes a count of days or of fractions of a second in ISO 8601. A count that is outside the range
  * of a calendar or a clock stays a number.
  */
-export class TimeFormat {
+export class CsvTimeFormat {
   readonly #kind: TimeType['kind']
   readonly #format: IsoTimeFormat
   readonly #perSecond: number
@@ -91,7 +91,7 @@ function timeOf(type: ColumnType): TimeType | undefined {
 }
 
 /** Whether a type has a time in any column, not counting those inside JSON columns. */
-export const hasTimes = anyColumnTest((type) => timeOf(type) !== undefined)
+export const hasTimeColumns = anyColumnTest((type) => timeOf(type) !== undefined)
 
 /**
  * Returns the writer of a time column, which writes the text without quotes, or undefined for any
@@ -100,7 +100,7 @@ export const hasTimes = anyColumnTest((type) => timeOf(type) !== undefined)
 export function findTimeWriter(type: ColumnType): TimesWriter | undefined {
   const time = timeOf(type)
   if (time === undefined) return undefined
-  const format = staysNumber(type) ? undefined : new TimeFormat(time)
+  const format = staysNumber(type) ? undefined : new CsvTimeFormat(time)
   let schema: ColumnType | undefined
   let convert: Conversion | undefined
   return (out, bytes, start, end, from) => {
@@ -140,12 +140,12 @@ function writeProtobufTime(out: TextBuffer, bytes: Buffer, start: number, end: n
  * Returns a writer that copies JSON and turns the times in it into ISO 8601 strings. This writer
  * accepts a null too.
  */
-export function jsonWriter(type: ColumnType): TimesWriter {
+export function jsonTimesWriter(type: ColumnType): TimesWriter {
   const copy: TimesWriter = (out, bytes, start, end) => out.bytes(bytes, start, end)
-  if (!hasTimes(type)) return copy
+  if (!hasTimeColumns(type)) return copy
   const write =
     type.kind === 'list'
-      ? listWriter(jsonWriter(type.item))
+      ? listWriter(jsonTimesWriter(type.item))
       : type.kind === 'record'
         ? objectWriter(type)
         : quoting(findTimeWriter(type) ?? copy, staysNumber(type) ? '' : '"')
@@ -173,12 +173,12 @@ function listWriter(writeItem: TimesWriter): TimesWriter {
   }
 }
 
-function objectWriter({ fields }: RecordType): TimesWriter {
+function objectWriter({ fields }: RecordColumnType): TimesWriter {
   const members = new JsonMembers([...fields.keys()])
   const writers = Array.from(fields, ([name, type]) => ({
     name,
     head: Buffer.from(`${JSON.stringify(name)}:`),
-    write: jsonWriter(type),
+    write: jsonTimesWriter(type),
   }))
   return (out, bytes, start, end, from) => {
     assert(members.find(bytes, start, end), 'an object has a field that its type lacks')

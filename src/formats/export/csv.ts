@@ -9,12 +9,12 @@ import {
   type Encodings,
   type PartitionColumns,
 } from '../../sources/read/record-json.ts'
-import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
+import { ByteView, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
 import { NamedSchemas } from './named-schemas.ts'
-import { columnsOf, textWriter, type ExportWriter } from './row.ts'
+import { exportColumnsOf, textWriter, type ExportWriter } from './row.ts'
 
-export interface CsvOptions {
+export interface CsvExportOptions {
   readonly encodings: Encodings
   /** Whether the file has the columns `topic` and `partition`. */
   readonly isLabelled: boolean
@@ -33,7 +33,7 @@ const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
 /** Returns the header line of a file. `hasLabel` adds the columns `topic` and `partition`. */
 export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
-  return Buffer.from(headerLine([...columnsOf(hasLabel), ...ENCODING_COLUMNS], delimiter))
+  return Buffer.from(headerLine([...exportColumnsOf(hasLabel), ...ENCODING_COLUMNS], delimiter))
 }
 
 /**
@@ -44,7 +44,7 @@ export function headerLine(cells: readonly string[], delimiter: Delimiter): stri
   return `${cells.with(-1, `"${cells.at(-1)}"`).join(delimiter)}\n`
 }
 
-export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWriter {
+export function csvWriter(delimiter: Delimiter, options: CsvExportOptions): ExportWriter {
   const { encodings } = options
   const cells = new CsvCells(delimiter, options.escapeFormulas)
   const common = new CommonColumns(cells)
@@ -52,7 +52,7 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
   return textWriter({
     begin: csvHeader(options.isLabelled, delimiter).toString(),
     write: (out, view, from) => {
-      common.writePlace(out, view, from)
+      common.writeLocation(out, view, from)
       out.int64(view.timestamp)
       out.byte(cells.delimiter)
       out.ascii(view.context.timestampType)
@@ -84,18 +84,18 @@ export class CommonColumns {
    * The cells after `headers`, which are the same for all records of a batch. The record's sequence
    * is inserted at `#sequenceAt`.
    */
-  #ofBatch = this.#batchText.view()
+  #batchCells = this.#batchText.view()
   #sequenceAt = 0
   #from: PartitionColumns | undefined
-  #topic = new ByteRange()
-  #partition = new ByteRange()
+  #topic = new ByteView()
+  #partition = new ByteView()
 
   constructor(cells: CsvCells) {
     this.#cells = cells
   }
 
   /** Writes the columns up to and including `offset`. */
-  writePlace(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
+  writeLocation(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
     if (from !== undefined) this.#writePartition(out, from)
     out.int64(view.offset)
     out.byte(this.#cells.delimiter)
@@ -104,9 +104,9 @@ export class CommonColumns {
   /** Writes the columns from `headers` to `controlType`. */
   writeRest(out: TextBuffer, view: RecordView): void {
     const { context } = view
-    if (context !== this.#context) this.#takeContext(context)
+    if (context !== this.#context) this.#beginBatch(context)
     this.#writeHeaders(out, view)
-    const cells = this.#ofBatch
+    const cells = this.#batchCells
     if (context.producerId < 0n) return out.bytes(cells)
     out.bytes(cells, 0, this.#sequenceAt)
     out.number(view.sequence)
@@ -116,8 +116,8 @@ export class CommonColumns {
   #writePartition(out: TextBuffer, from: PartitionColumns): void {
     if (from !== this.#from) {
       this.#from = from
-      this.#topic = ByteRange.of(Buffer.from(from.topic ?? ''))
-      this.#partition = ByteRange.of(
+      this.#topic = ByteView.of(Buffer.from(from.topic ?? ''))
+      this.#partition = ByteView.of(
         from.partition === null ? null : Buffer.from(`${from.partition}`),
       )
     }
@@ -143,7 +143,7 @@ export class CommonColumns {
    * Prepares the shared cells of a new batch. The producer's cells are empty if the batch has no
    * producer id.
    */
-  #takeContext(context: RecordContext): void {
+  #beginBatch(context: RecordContext): void {
     const out = this.#batchText
     const { delimiter } = this.#cells
     const hasProducer = context.producerId >= 0n
@@ -164,6 +164,6 @@ export class CommonColumns {
     out.ascii(context.controlType ?? '')
     out.byte(delimiter)
     this.#context = context
-    this.#ofBatch = out.view()
+    this.#batchCells = out.view()
   }
 }

@@ -84,7 +84,7 @@ export function isUndecoded(view: RecordView, part: Part): boolean {
 }
 
 /** Returns `known`, widened so that it also holds a decoder's result. */
-export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
+export function typeWithDecoded(known: ColumnType, decoded: unknown): ColumnType {
   if (decoded instanceof TypedValue && hasVariable(decoded.type))
     return unifiedType(known, widened(decoded.type, decoded.value))
   return typeWithValue(known, decoded)
@@ -99,7 +99,7 @@ export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
   return (decoded) => {
     const type = decoded instanceof TypedValue ? decoded.type : undefined
     if (type !== undefined && fitting.has(type)) return true
-    if (typeWith(guess, decoded) !== guess) return false
+    if (typeWithDecoded(guess, decoded) !== guess) return false
     if (type !== undefined && !hasVariable(type)) fitting.add(type)
     return true
   }
@@ -109,7 +109,7 @@ export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
  * Returns the error for a record that does not fit the columns. The user sees it only if the types
  * were final.
  */
-export function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {
+export function typeMismatchError({ offset }: RecordView, part: Part): InvalidInputError {
   return new InvalidInputError(
     `the ${part} at offset ${offset} has a type that an earlier pass over the records did not find`,
     {
@@ -123,14 +123,14 @@ export function otherTypeError({ offset }: RecordView, part: Part): InvalidInput
  * Returns `known`, widened so that it also holds a record's key or value. It is the same object if
  * nothing changes.
  */
-export function typesWith(known: DecodedTypes, view: RecordView, part: Part): DecodedTypes {
+export function typesWithPart(known: DecodedTypes, view: RecordView, part: Part): DecodedTypes {
   if (view.context.isControl) return known
   if (isUndecoded(view, part))
     return known.undecoded.includes(part)
       ? known
       : { ...known, undecoded: [...known.undecoded, part] }
   const decoded = view.record?.decoded?.[part]
-  let type = typeWith(known[part], decoded)
+  let type = typeWithDecoded(known[part], decoded)
   if (decoded instanceof TypedValue && mayOverflow(type))
     type = typeWithoutOverflow(decoded.value, decoded.type, type)
   return type === known[part] ? known : { ...known, [part]: type }

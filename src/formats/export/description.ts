@@ -11,7 +11,7 @@ import type { TypedColumn } from './typed-column.ts'
  * Columns of JSON text are listed here and have the Parquet type of a string, because other
  * programs treat Parquet's type JSON differently.
  */
-export type Description = Readonly<Record<Part, PartDescription>>
+export type ParquetDescription = Readonly<Record<Part, PartDescription>>
 
 export interface PartDescription {
   /** The kind of the column, as `--key-as` or `--value-as` names it. */
@@ -54,7 +54,7 @@ export function writeDescription(
       absentFields: column?.absentFields(),
     }
   }
-  const description: Description = { key: describe('key'), value: describe('value') }
+  const description: ParquetDescription = { key: describe('key'), value: describe('value') }
   return [{ key: METADATA_KEY, value: JSON.stringify(description) }]
 }
 
@@ -70,7 +70,9 @@ export function decoderNameOf(given: string | undefined): string | undefined {
  * Returns the description in a file's metadata, or undefined if it has none. Throws SyntaxError if
  * it is damaged.
  */
-export function readDescription(metadata: readonly KeyValue[] = []): Description | undefined {
+export function readDescription(
+  metadata: readonly KeyValue[] = [],
+): ParquetDescription | undefined {
   const text = metadata.find(({ key }) => key === METADATA_KEY)?.value
-  return text === undefined ? undefined : (JSON.parse(text) as Description)
+  return text === undefined ? undefined : (JSON.parse(text) as ParquetDescription)
 }

@@ -15,9 +15,9 @@ import {
   unifiedType,
 } from '../decode/column-type.ts'
 import type { DecodedTypes, Part } from './decoded-types.ts'
-import type { Description } from './description.ts'
+import type { ParquetDescription } from './description.ts'
 import { leafType } from './leaf-types.ts'
-import { UNDECODED } from './row.ts'
+import { UNDECODED_COLUMNS } from './row.ts'
 
 /**
  * The column kinds of Parquet's physical types. An INT64 counts as `integer`, so that a later
@@ -35,7 +35,10 @@ const PLAIN_KINDS = {
  * Reads the types from the schema of an exported file. It is the inverse of `TypedColumn` and
  * {@link leafType}.
  */
-export function typesOfFile({ children }: SchemaTree, description: Description): DecodedTypes {
+export function typesOfFile(
+  { children }: SchemaTree,
+  description: ParquetDescription,
+): DecodedTypes {
   const typeOfPart = (part: Part): ColumnType => {
     const { as, decoder, jsonColumns = [] } = description[part]
     const json = new Set(jsonColumns.map((path) => JSON.stringify(path)))
@@ -57,7 +60,7 @@ export function typesOfFile({ children }: SchemaTree, description: Description):
     return as === 'decoded' && column !== undefined ? typeOf(column) : NULL_TYPE
   }
   const undecoded = children.flatMap(({ element }) =>
-    (['key', 'value'] as const).filter((part) => UNDECODED[part] === element.name),
+    (['key', 'value'] as const).filter((part) => UNDECODED_COLUMNS[part] === element.name),
   )
   return { key: typeOfPart('key'), value: typeOfPart('value'), undecoded }
 }

@@ -15,7 +15,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { CODECS } from '../parquet/codecs.ts'
 import { openParquetFile, type ParquetSource } from '../parquet/file.ts'
 import { readFooter } from '../parquet/footer.ts'
-import { type Description, readDescription } from './description.ts'
+import { type ParquetDescription, readDescription } from './description.ts'
 import type { ExportedRow } from './exported-row.ts'
 import { UNLABELLED } from './exported-rows.ts'
 import { partitionNameOf } from './partition-name.ts'
@@ -32,7 +32,7 @@ const FILE_NAME = /^records-(\d{8})\.parquet$/
 interface ExportedFile {
   readonly path: string
   readonly metadata: FileMetaData
-  readonly description: Description
+  readonly description: ParquetDescription
   readonly point: ResumePoint | undefined
 }
 
@@ -42,7 +42,7 @@ type NumberedFile = ExportedFile & { readonly point: ResumePoint }
  * The Parquet files of a directory that is resumed. The resume point of the newest file covers all
  * of them, so a resume normally reads no older file, and those can be deleted.
  */
-export class ExportedFiles implements EarlierRows {
+export class ExportedParquetFiles implements EarlierRows {
   readonly newest: NumberedFile | undefined
   /** The path of an exported file that has records but no resume point, if there is one. */
   readonly unnumbered: string | undefined

@@ -10,8 +10,8 @@ import { type CsvTableJob, csvTableWriter } from './csv-table.ts'
 import { type ParquetJob, parquetWriter } from './parquet.ts'
 import { type TypesJob, typesWithRecord } from './type-passes.ts'
 import type { ExportWriter } from './row.ts'
-import { type ExportFacts, type ExportJob, exportRecords } from './run.ts'
-import { type TextJob, writerFor } from './text-writers.ts'
+import { type ExportFacts, type ExportJob, writeRecords } from './run.ts'
+import { type TextJob, textWriterFor } from './text-writers.ts'
 
 const nothing = (): Uint8Array => new Uint8Array()
 
@@ -19,7 +19,7 @@ const nothing = (): Uint8Array => new Uint8Array()
  * Returns the function that exports one piece for a job. Its output has neither the beginning nor
  * the end of a file.
  */
-export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
+export async function pieceExporter(job: ExportJob): Promise<MakeOutput> {
   const writer = { ...(await writerOf(job)), end: nothing }
   // The main thread writes the beginning of the file, so it is discarded here.
   writer.begin()
@@ -31,7 +31,7 @@ export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
       to.write(bytes)
       return true
     }
-    const outcome = await exportRecords([source], {
+    const outcome = await writeRecords([source], {
       ...reading,
       ...job,
       writer,
@@ -45,7 +45,7 @@ export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
       lastOffset,
       gzipSum: gzip?.sum,
       uncommittedRecords: outcome.uncommittedRecords ?? giveUp(),
-      ofWriter: writer.pieces?.takeFacts?.(),
+      writerFacts: writer.pieces?.takeFacts?.(),
     }
     return { records, facts }
   }
@@ -55,7 +55,7 @@ async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter
   const job = writer as ParquetJob | CsvTableJob | TypesJob | TextJob
   if (job.format === 'parquet') return parquetWriter(isLabelled, job.options, job.types)
   if (job.format === 'csv table') return csvTableWriter(job)
-  if (job.format !== 'types') return writerFor(job.format, job)
+  if (job.format !== 'types') return textWriterFor(job.format, job)
   return {
     begin: nothing,
     flush: nothing,

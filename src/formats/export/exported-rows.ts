@@ -13,7 +13,7 @@ export const UNLABELLED = ''
 
 const NEWLINE = 0x0a
 const QUOTE = 0x22
-const PIECE_BYTES = 1024 * 1024
+const CHUNK_BYTES = 1024 * 1024
 /** The number of bytes at the start of a row that is enough for all fields up to the timestamp. */
 const HEAD_BYTES = 1024
 
@@ -26,11 +26,11 @@ const JSON_LABEL = new RegExp(
   `^\\{(?:"topic":(?<topic>${JSON_TEXT}),"partition":(?<partition>\\d+|null),|"partition":(?<name>${JSON_TEXT}),)?"offset":`,
 )
 const CSV_LABEL = /^(?<topic>[^,\t"]*|"(?:[^"]|"")*")[,\t](?<partition>\d*)[,\t]/
-const FIRST_CSV_LABEL = /^(?<name>[^,"]*|"(?:[^"]|"")*"),/
+const LEGACY_CSV_LABEL = /^(?<name>[^,"]*|"(?:[^"]|"")*"),/
 const NO_LABEL = /^/
 
 /** The rows of an NDJSON, CSV or TSV file that is resumed. */
-export class ExportedRows {
+export class ExportedTextRows {
   /** The last row of each partition, keyed by the partition's name. */
   readonly last = new Map<string, ExportedRow>()
   /** The position after the last complete row, or 0 if there is none. */
@@ -40,7 +40,7 @@ export class ExportedRows {
    * field `partition` holds the name of the partition directory, and the partitions are ordered by
    * these names.
    */
-  hasFirstLayout = false
+  hasLegacyLayout = false
   readonly #file: PartialFile
   readonly #layout: RowLayout
   readonly #label: RegExp
@@ -55,7 +55,7 @@ export class ExportedRows {
     const lastLineEnd = this.#scan((name, start, end) =>
       places.set(name, [start, (endPosition = end)]),
     )
-    if (lastLineEnd !== endPosition) throw this.#notOurs()
+    if (lastLineEnd !== endPosition) throw this.#notAnExportError()
     this.endPosition = endPosition
     for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
   }
@@ -91,12 +91,12 @@ export class ExportedRows {
       isLabelled &&
       hasAt(begin, 0, header.subarray('topic,'.length))
     ) {
-      return FIRST_CSV_LABEL
+      return LEGACY_CSV_LABEL
     }
     // An unfinished file may end anywhere, and after a power failure its first row may be zeros.
     const isChecked =
       this.#file.isNew || (delimiter !== undefined && begin.length === header.length)
-    if (isChecked && !hasAt(header, 0, begin)) throw this.#notOurs()
+    if (isChecked && !hasAt(header, 0, begin)) throw this.#notAnExportError()
     if (delimiter === undefined) return JSON_LABEL
     return isLabelled ? CSV_LABEL : NO_LABEL
   }
@@ -133,7 +133,7 @@ export class ExportedRows {
       if (field === undefined) return undefined
       return this.#layout.delimiter === undefined ? JSON.parse(field) : cellText(field)
     }
-    this.hasFirstLayout = name !== undefined
+    this.hasLegacyLayout = name !== undefined
     return {
       name: partitionNameOf(valueOf(topic), valueOf(partition ?? name)) ?? UNLABELLED,
       bytes: Buffer.from(match[0]),
@@ -143,11 +143,11 @@ export class ExportedRows {
   #rowAt(start: number, end: number): ExportedRow {
     const bytes = this.#file.bytesAt(start, Math.min(end - start, MAX_COMPARED_BYTES))
     const row = parseRow(bytes, this.#layout)
-    if (row === undefined) throw this.#notOurs()
+    if (row === undefined) throw this.#notAnExportError()
     return row
   }
 
-  #notOurs(): InvalidArgumentError {
+  #notAnExportError(): InvalidArgumentError {
     const { path } = this.#file
     return new InvalidArgumentError(`${path} is not an export of these partitions in this format`, {
       file: path,
@@ -187,16 +187,16 @@ function forEachLine(
 ): void {
   let start = 0
   let isQuoted = false
-  for (let position = 0; position < file.size; position += PIECE_BYTES) {
-    const piece = file.bytesAt(position, PIECE_BYTES)
-    for (let i = 0; i < piece.length; i++) {
+  for (let position = 0; position < file.size; position += CHUNK_BYTES) {
+    const chunk = file.bytesAt(position, CHUNK_BYTES)
+    for (let i = 0; i < chunk.length; i++) {
       if (isCsv) {
         // A quote inside a cell is doubled, so it toggles the state twice.
-        if (piece[i] === QUOTE) isQuoted = !isQuoted
-        if (piece[i] !== NEWLINE || isQuoted) continue
-      } else if ((i = piece.indexOf(NEWLINE, i)) < 0) break
+        if (chunk[i] === QUOTE) isQuoted = !isQuoted
+        if (chunk[i] !== NEWLINE || isQuoted) continue
+      } else if ((i = chunk.indexOf(NEWLINE, i)) < 0) break
       const end = position + i + 1
-      if (start >= position) visit(start, end, piece, start - position)
+      if (start >= position) visit(start, end, chunk, start - position)
       else visit(start, end, file.bytesAt(start, HEAD_BYTES), 0)
       start = end
     }

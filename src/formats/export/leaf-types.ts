@@ -12,7 +12,7 @@ import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
 import { exactNumberAt } from '../decode/json-type.ts'
 import { parseJsonLossless } from '../decode/long-numbers.ts'
-import { ByteRange } from '../../sources/read/record-view.ts'
+import { ByteView } from '../../sources/read/record-view.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
 /**
@@ -35,7 +35,7 @@ export interface LeafType {
   ) => void
 }
 
-const range = new ByteRange()
+const range = new ByteView()
 
 const BOOLEAN: LeafType = {
   element: { type: 'BOOLEAN' },
@@ -89,14 +89,14 @@ const STRING: LeafType = {
 const BYTES: LeafType = {
   element: { type: 'BYTE_ARRAY' },
   add: (to, value, repetition) =>
-    to.addBytes(ByteRange.of(asBuffer(value as Uint8Array)), repetition),
+    to.addBytes(ByteView.of(asBuffer(value as Uint8Array)), repetition),
 }
 
 const JSON_TEXT: LeafType = {
   element: STRING.element,
   add: (to, value, repetition) => to.addText(jsonTextOf(value), repetition),
   addJson: (to, bytes, start, end, repetition) =>
-    to.addText(normalJson(bytes.toString('utf8', start, end)), repetition),
+    to.addText(normalizeJsonText(bytes.toString('utf8', start, end)), repetition),
 }
 
 /**
@@ -112,7 +112,7 @@ const ONLY_NULL: LeafType = {
  * Prints JSON in a canonical spelling, so that equal values get equal texts. A value that is nested
  * too deeply for the stack is returned unchanged.
  */
-export function normalJson(text: string): string {
+export function normalizeJsonText(text: string): string {
   try {
     return jsonTextOf(parseJsonLossless(text))
   } catch (error) {

@@ -5,7 +5,7 @@
 import { asDataView } from '../../base/bytes/views.ts'
 import { QUOTE, stringAt } from '../../base/text/json-scan.ts'
 import type { ColumnType } from '../decode/column-type.ts'
-import { normalJson } from './leaf-types.ts'
+import { normalizeJsonText } from './leaf-types.ts'
 
 /**
  * Converts the values that the loop has only copied as text, or has read as a wider type. The
@@ -13,7 +13,7 @@ import { normalJson } from './leaf-types.ts'
  *
  * @param isNormal whether JSON text is in its canonical spelling already
  */
-export function plainOf({ kind }: ColumnType, values: Buffer, isNormal: boolean): Buffer {
+export function plainValuesOf({ kind }: ColumnType, values: Buffer, isNormal: boolean): Buffer {
   if (kind === 'double') return withParsedDoubles(values)
   if (kind === 'float') return narrowed(withParsedDoubles(values), true)
   if (kind === 'int' || kind === 'date') return narrowed(values, false)
@@ -73,7 +73,9 @@ function withParsedDoubles(values: Buffer): Buffer {
 function withNormalJson(values: Buffer): Buffer {
   const texts: string[] = []
   for (let at = 0; at < values.length;)
-    texts.push(normalJson(values.toString('utf8', at + 4, (at += 4 + values.readInt32LE(at)))))
+    texts.push(
+      normalizeJsonText(values.toString('utf8', at + 4, (at += 4 + values.readInt32LE(at)))),
+    )
   const plain = Buffer.allocUnsafe(
     texts.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0),
   )

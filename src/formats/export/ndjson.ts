@@ -1,6 +1,6 @@
 import { type LoopFormat, printRows, recordsInLoop } from '../../sources/read/print-loop.ts'
 import {
-  headOf,
+  jsonLineStartOf,
   writeRecordJson,
   type Encodings,
   type PartitionColumns,
@@ -44,20 +44,20 @@ function jsonWriter(
         last.from?.topic !== from?.topic ||
         last.from?.partition !== from?.partition
       )
-        last = { from, head: Buffer.from(headOf(from)) }
+        last = { from, head: Buffer.from(jsonLineStartOf(from)) }
       out.bytes(last.head)
       writeRecordJson(out, view, encodings)
       out.ascii(layout.after)
     },
-    writeRows: (out, window, most) => {
+    writeRows: (out, window, maxRows) => {
       if (last === undefined) return 0
       last.inLoop ??= recordsInLoop(
         'json',
         encodings,
-        layout.between + headOf(last.from),
+        layout.between + jsonLineStartOf(last.from),
         layout.after,
       )
-      return last.inLoop === undefined ? 0 : printRows(out, last.inLoop, window, most)
+      return last.inLoop === undefined ? 0 : printRows(out, last.inLoop, window, maxRows)
     },
   })
 }

@@ -5,9 +5,9 @@ import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { codecPool } from '../../records/codec-pool.ts'
-import type { ByteRange } from '../../sources/read/record-view.ts'
+import type { ByteView } from '../../sources/read/record-view.ts'
 import { Dictionary } from './parquet-dictionary.ts'
-import { Runs } from './parquet-runs.ts'
+import { RleEncoder } from './parquet-runs.ts'
 import { Statistics } from './parquet-statistics.ts'
 import { writeSnappyBlock } from '../../records/snappy-framing.ts'
 
@@ -20,7 +20,7 @@ const SHORT_BYTES = 64
  * Otherwise many columns that are large in turn would each keep a large buffer. One small group is
  * not enough, because it may only be the remainder of a worker's range of records.
  */
-const LEAST_USE = 1 / 4
+const MIN_USED_SHARE = 1 / 4
 const NOTHING = Buffer.alloc(0)
 const NO_VIEW = asDataView(NOTHING)
 const VALUE_BYTES: Partial<Record<ParquetType, number>> = {
@@ -72,10 +72,10 @@ export class LeafColumn {
    * The definition level of a value that is present, which is the number of optional or repeated
    * elements on its path.
    */
-  readonly #present: number
-  readonly #definitions: Runs
-  readonly #repetitions: Runs
-  readonly #booleans = new Runs(1)
+  readonly #maxDefinition: number
+  readonly #definitions: RleEncoder
+  readonly #repetitions: RleEncoder
+  readonly #booleans = new RleEncoder(1)
   /**
    * The values of the current page in the PLAIN encoding, which is little-endian and has no gaps.
    */
@@ -105,9 +105,11 @@ export class LeafColumn {
     this.#type = path.at(-1)?.type ?? 'BYTE_ARRAY'
     this.#valueBytes = path.at(-1)?.type_length ?? VALUE_BYTES[this.#type]
     this.#options = options
-    this.#present = path.filter((each) => each.repetition_type !== 'REQUIRED').length
-    this.#definitions = new Runs(this.#present)
-    this.#repetitions = new Runs(path.filter((each) => each.repetition_type === 'REPEATED').length)
+    this.#maxDefinition = path.filter((each) => each.repetition_type !== 'REQUIRED').length
+    this.#definitions = new RleEncoder(this.#maxDefinition)
+    this.#repetitions = new RleEncoder(
+      path.filter((each) => each.repetition_type === 'REPEATED').length,
+    )
   }
 
   /**
@@ -120,7 +122,7 @@ export class LeafColumn {
   }
 
   addBoolean(value: boolean, repetition = 0): void {
-    this.#addLevels(this.#present, repetition, 1)
+    this.#addLevels(this.#maxDefinition, repetition, 1)
     this.#booleans.add(value ? 1 : 0, 1)
     if (this.#options.isDecoded === true) this.#statistics.addNumber(value ? 1 : 0)
   }
@@ -174,9 +176,9 @@ export class LeafColumn {
    * Adds a byte array, or a null for a negative length. A true result means that the bytes are null
    * or ASCII. False means that this is not known.
    */
-  addBytes({ source, start, length }: ByteRange, repetition = 0): boolean {
+  addBytes({ source, start, length }: ByteView, repetition = 0): boolean {
     if (length < 0) {
-      this.addNull(this.#present - 1, repetition)
+      this.addNull(this.#maxDefinition - 1, repetition)
       return true
     }
     const at = this.#addByteArray(length, repetition)
@@ -217,7 +219,7 @@ export class LeafColumn {
     for (let at = 0, used = 0, end = levels.byteLength; at < end; at += 4) {
       const both = levels.getInt32(at, true)
       if (used >= room && (both & 0xffff) === 0) return { levels: at, plain: used }
-      if (both >> 16 === this.#present) used += size ?? 4 + values.getInt32(used, true)
+      if (both >> 16 === this.#maxDefinition) used += size ?? 4 + values.getInt32(used, true)
     }
     return undefined
   }
@@ -252,7 +254,7 @@ export class LeafColumn {
 
   /** Adds the last value or null `count` more times. That entry must be a whole row. */
   repeat(count: number): void {
-    const isNull = this.#definition < this.#present
+    const isNull = this.#definition < this.#maxDefinition
     if (isNull || this.#type === 'BOOLEAN') {
       this.#runCount += count
       if (!isNull) this.#booleans.repeat(count)
@@ -304,11 +306,11 @@ export class LeafColumn {
     viewed = NOT_VIEWED
     const before = this.#used
     const used = (this.#used = { values: this.#chunk.plainBytes, pages: this.#pages.index })
-    if (Math.max(before.values, used.values) < LEAST_USE * this.#values.length) {
+    if (Math.max(before.values, used.values) < MIN_USED_SHARE * this.#values.length) {
       this.#values = NOTHING
       this.#view = NO_VIEW
     }
-    if (Math.max(before.pages, used.pages) < LEAST_USE * this.#pages.buffer.byteLength)
+    if (Math.max(before.pages, used.pages) < MIN_USED_SHARE * this.#pages.buffer.byteLength)
       this.#pages = new ByteWriter(0)
     this.#pages.index = 0
     this.#chunk = { values: 0, bytes: 0, plainBytes: 0 }
@@ -336,14 +338,14 @@ export class LeafColumn {
     this.#runCount = 0
     this.#page.values += count
     if (this.#repetition === 0) this.#page.rows += count
-    if (this.#definition < this.#present) this.#page.nulls += count
+    if (this.#definition < this.#maxDefinition) this.#page.nulls += count
     this.#definitions.add(this.#definition, count)
     this.#repetitions.add(this.#repetition, count)
   }
 
   /** Adds the levels of a value, and returns the position in `#values` for its `size` bytes. */
   #addValue(size: number, repetition: number): number {
-    this.#addLevels(this.#present, repetition, 1)
+    this.#addLevels(this.#maxDefinition, repetition, 1)
     return (this.#lastAt = this.#reserve(size))
   }
 

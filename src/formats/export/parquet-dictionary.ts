@@ -1,6 +1,6 @@
 import { ByteStrings } from '../../base/bytes/byte-strings.ts'
 import { asDataView } from '../../base/bytes/views.ts'
-import { Runs } from './parquet-runs.ts'
+import { RleEncoder } from './parquet-runs.ts'
 
 /**
  * If a page begins with this many values that are all new, the column is assumed to hold unique
@@ -23,7 +23,7 @@ const recentIndexes = new Int32Array(2 ** RECENT_BITS)
  */
 export class Dictionary {
   readonly #values = new ByteStrings()
-  #isEnded = false
+  #isAbandoned = false
   /** The number of entries that the encoded pages refer to. */
   count = 0
 
@@ -39,11 +39,11 @@ export class Dictionary {
    * @param valueBytes the size of each value, or undefined if each begins with its length
    */
   encode(plain: Buffer, valueBytes: number | undefined): Buffer | undefined {
-    const indexes = this.#isEnded ? undefined : this.#indexesOf(plain, valueBytes)
-    this.#isEnded = indexes === undefined
+    const indexes = this.#isAbandoned ? undefined : this.#indexesOf(plain, valueBytes)
+    this.#isAbandoned = indexes === undefined
     if (indexes === undefined) return undefined
     this.count = this.#values.count
-    const runs = new Runs(Math.max(this.count - 1, 1))
+    const runs = new RleEncoder(Math.max(this.count - 1, 1))
     for (let at = 0; at < indexes.length; at++) runs.add(indexes[at] ?? 0, 1)
     return Buffer.concat([Uint8Array.of(runs.bitWidth), runs.take()])
   }

@@ -7,13 +7,13 @@ import { parquetSchema } from 'hyparquet'
 import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import type { PartialFile } from '../output/partial-file.ts'
 import { isDecodedKind } from './column-kinds.ts'
 import type { DecodedTypes } from './decoded-types.ts'
-import { decoderNameOf, type Description, type PartDescription } from './description.ts'
+import { decoderNameOf, type ParquetDescription, type PartDescription } from './description.ts'
 import { typesOfFile } from './earlier-types.ts'
-import { ExportedFiles } from './exported-files.ts'
+import { ExportedParquetFiles } from './exported-files.ts'
 import type { ExportedRow } from './exported-row.ts'
 import { UNLABELLED } from './exported-rows.ts'
 import { ndjsonWriter } from './ndjson.ts'
@@ -49,13 +49,13 @@ const COMPARED_AS = {
  * @returns the outcome, with the path of the new file in `added` if there is one
  */
 export async function addParquetFile(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   file: PartialFile,
   options: DirectoryOptions,
 ): Promise<ExportOutcome & { readonly added?: string }> {
   const { path } = file
   const { parquet, isLabelled, selection, signal } = options
-  const files = new ExportedFiles(path)
+  const files = new ExportedParquetFiles(path)
   const { newest, unnumbered } = files
   const hasStart = typeof selection.startAt === 'bigint' || selection.startTimestamp !== undefined
   if (newest === undefined && unnumbered !== undefined && !hasStart) {
@@ -89,7 +89,7 @@ export async function addParquetFile(
   let writer: ParquetWriter | undefined
   const output = {
     write: (bytes: Uint8Array) => (file.write(bytes), true),
-    restart: () => file.cut(0),
+    restart: () => file.truncate(0),
   }
   const outcome = await exportTyped(from, output, options, {
     ...format,
@@ -119,7 +119,7 @@ export async function addParquetFile(
  * thread may have written it. If a broker has removed it meanwhile, only its offset is known.
  */
 async function lastRowOf(
-  source: RecordSource,
+  source: PartitionSource,
   offset: bigint,
   options: ResumeOptions,
 ): Promise<ExportedRow> {
@@ -134,7 +134,7 @@ async function lastRowOf(
  * log.
  */
 function requireSameColumns(
-  { path, description }: { readonly path: string; readonly description: Description },
+  { path, description }: { readonly path: string; readonly description: ParquetDescription },
   { hasBinaryKeys }: DecodedTypes,
   options: ParquetOptions,
 ): void {

@@ -33,8 +33,8 @@ export class ParquetFile {
    * row groups.
    */
   readonly #around: { readonly before: number; readonly after: number }
-  readonly #unlisted: RowGroup[] = []
-  #isOfPieces = false
+  readonly #pendingGroups: RowGroup[] = []
+  #isInWorker = false
   #rows = 0n
 
   constructor(schema: readonly SchemaElement[]) {
@@ -57,8 +57,8 @@ export class ParquetFile {
     const columns = leaves.map((leaf) => leaf.write(this.#bytes))
     const sizes = columns.map(({ meta_data: chunk }) => chunk?.total_uncompressed_size ?? 0n)
     const total_byte_size = sizes.reduce((sum, size) => sum + size, 0n)
-    this.#unlisted.push({ columns, num_rows: BigInt(rows), total_byte_size })
-    if (!this.#isOfPieces) this.#list()
+    this.#pendingGroups.push({ columns, num_rows: BigInt(rows), total_byte_size })
+    if (!this.#isInWorker) this.#encodePendingGroups()
   }
 
   /**
@@ -66,9 +66,9 @@ export class ParquetFile {
    * count from its own start.
    */
   takeGroups(): RowGroup[] {
-    this.#isOfPieces = true
+    this.#isInWorker = true
     this.#bytes.offset = 0
-    return this.#unlisted.splice(0)
+    return this.#pendingGroups.splice(0)
   }
 
   /**
@@ -84,12 +84,12 @@ export class ParquetFile {
       if (pages?.dictionary_page_offset !== undefined) pages.dictionary_page_offset += start
     }
     this.#bytes.offset += sizeInBytes
-    this.#unlisted.push(...groups)
-    this.#list()
+    this.#pendingGroups.push(...groups)
+    this.#encodePendingGroups()
   }
 
-  #list(): void {
-    for (const group of this.#unlisted.splice(0)) {
+  #encodePendingGroups(): void {
+    for (const group of this.#pendingGroups.splice(0)) {
       this.#groups.push(this.#footer(0n, [group]).slice(this.#around.before, -this.#around.after))
       this.#rows += group.num_rows
     }

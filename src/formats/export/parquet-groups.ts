@@ -19,13 +19,13 @@ export const GROUP_BYTES = 16 * 1024 * 1024
  * The fill from which the rows of a piece end their group. Fewer rows share a group with the next
  * piece.
  */
-const LEAST_FILL = 0.5
+const MIN_FILL = 0.5
 /**
  * Pieces keep their size while their mean fill is between this and 1. Otherwise they are resized
  * for `TARGET_FILL`.
  */
-const KEPT_FILL = 0.7
-const WANTED_FILL = 0.875
+const MIN_STEADY_FILL = 0.7
+const TARGET_FILL = 0.875
 /**
  * The mean fill above which pieces shrink at once, because a worker has no room for that many
  * groups.
@@ -50,7 +50,7 @@ export function fillOf(rows: number, bytes: number): number {
 
 /** Whether a piece with this fill ends its row group. */
 export function endsGroup(fill: number): boolean {
-  return withPieceSize(fill) >= LEAST_FILL
+  return withPieceSize(fill) >= MIN_FILL
 }
 
 /**
@@ -65,14 +65,14 @@ function withPieceSize(fill: number): number {
  * Chooses the size of the next pieces from the rows of the previous ones. Every thread gives the
  * same rows for a piece, so the choice does not depend on the number of threads.
  */
-export class GroupPieces {
+export class RowGroupPieceSizer {
   /** The size of a piece, as a multiple of the usual one. */
   scale = 1
   /**
    * Whether the pieces are known to have enough rows to end their groups. Otherwise a group
    * collects the rows of many pieces.
    */
-  areGroups = false
+  fillsGroups = false
   #samplePieces = FIRST_SAMPLE_PIECES
   #sample = { recordBytes: 0, fill: 0 }
 
@@ -93,9 +93,9 @@ export class GroupPieces {
     const usualFill = this.#sample.fill / usualPieces
     this.#sample = { recordBytes: 0, fill: 0 }
     const fill = usualFill * this.scale
-    this.areGroups = usualFill * MAX_SCALE >= KEPT_FILL
-    if (fill >= KEPT_FILL && fill <= 1) return
-    const scale = this.areGroups ? Math.min(MAX_SCALE, WANTED_FILL / usualFill) : 1
+    this.fillsGroups = usualFill * MAX_SCALE >= MIN_STEADY_FILL
+    if (fill >= MIN_STEADY_FILL && fill <= 1) return
+    const scale = this.fillsGroups ? Math.min(MAX_SCALE, TARGET_FILL / usualFill) : 1
     if (scale !== this.scale)
       this.#samplePieces = Math.min(MAX_SAMPLE_PIECES, 2 * this.#samplePieces)
     this.scale = scale

@@ -12,7 +12,7 @@ const GROUP = 8
  *
  * Format: https://parquet.apache.org/docs/file-format/data-pages/encodings/
  */
-export class Runs {
+export class RleEncoder {
   readonly bitWidth: number
   #encoded: ByteWriter | undefined
   #packed: ByteWriter | undefined
@@ -26,8 +26,8 @@ export class Runs {
    * @param maxValue the largest number, which must be below 2^24. If it is 0, the encoding is
    * empty.
    */
-  constructor(most: number) {
-    this.bitWidth = 32 - Math.clz32(most)
+  constructor(maxValue: number) {
+    this.bitWidth = 32 - Math.clz32(maxValue)
   }
 
   add(value: number, count: number): void {

@@ -15,26 +15,26 @@ const BOUND_BYTES = 64
 export class Statistics {
   nullCount = 0
   #nanCount = 0
-  #least = Infinity
-  #most = -Infinity
+  #min = Infinity
+  #max = -Infinity
   /**
    * The bounds of the bigints. They are kept apart from those of numbers, because a comparison that
    * sees both kinds is slow.
    */
-  #bigints: { least: bigint; most: bigint } | undefined
-  #leastBytes: Uint8Array | undefined
-  #mostBytes: Uint8Array | undefined
+  #bigints: { min: bigint; max: bigint } | undefined
+  #minBytes: Uint8Array | undefined
+  #maxBytes: Uint8Array | undefined
 
   addNumber(value: number): void {
-    if (value < this.#least) this.#least = value
-    if (value > this.#most) this.#most = value
+    if (value < this.#min) this.#min = value
+    if (value > this.#max) this.#max = value
     if (Number.isNaN(value)) this.#nanCount++
   }
 
   addBigint(value: bigint): void {
-    const bounds = (this.#bigints ??= { least: value, most: value })
-    if (value < bounds.least) bounds.least = value
-    if (value > bounds.most) bounds.most = value
+    const bounds = (this.#bigints ??= { min: value, max: value })
+    if (value < bounds.min) bounds.min = value
+    if (value > bounds.max) bounds.max = value
   }
 
   /**
@@ -63,34 +63,33 @@ export class Statistics {
   addByteArrays(plain: Buffer): void {
     if (plain.length === 0) return
     const view = asDataView(plain)
-    let least = 0
-    let most = 0
+    let min = 0
+    let max = 0
     for (let at = 0; at < plain.length; at += 4 + view.getInt32(at, true)) {
-      if (isBefore(view, most, at)) most = at
-      else if (isBefore(view, at, least)) least = at
+      if (isBefore(view, max, at)) max = at
+      else if (isBefore(view, at, min)) min = at
     }
-    const [low, high] = [boundAt(plain, least), boundAt(plain, most)]
-    if (Buffer.compare(low, this.#leastBytes ?? low) <= 0) this.#leastBytes = low
-    if (Buffer.compare(high, this.#mostBytes ?? high) >= 0) this.#mostBytes = high
+    const [low, high] = [boundAt(plain, min), boundAt(plain, max)]
+    if (Buffer.compare(low, this.#minBytes ?? low) <= 0) this.#minBytes = low
+    if (Buffer.compare(high, this.#maxBytes ?? high) >= 0) this.#maxBytes = high
   }
 
   /** Returns the statistics of a column of this type, in the form that hyparquet-writer takes. */
   of(type: ParquetType): NonNullable<ColumnMetaData['statistics']> {
-    const [least, most] = this.#bounds()
+    const [min, max] = this.#bounds()
     return {
       null_count: BigInt(this.nullCount),
       ...((type === 'FLOAT' || type === 'DOUBLE') && { nan_count: BigInt(this.#nanCount) }),
-      ...(least !== undefined && most !== undefined && { min_value: least, max_value: most }),
+      ...(min !== undefined && max !== undefined && { min_value: min, max_value: max }),
     }
   }
 
   #bounds(): readonly (number | bigint | Uint8Array | undefined)[] {
-    const [least, most, big] = [this.#least, this.#most, this.#bigints]
-    if (big !== undefined)
-      return [big.least < least ? big.least : least, big.most > most ? big.most : most]
+    const [min, max, big] = [this.#min, this.#max, this.#bigints]
+    if (big !== undefined) return [big.min < min ? big.min : min, big.max > max ? big.max : max]
     // Parquet requires a bound of zero to be -0 as the minimum and +0 as the maximum.
-    if (least <= most) return [least === 0 ? -0 : least, most === 0 ? 0 : most]
-    return [this.#leastBytes, this.#mostBytes]
+    if (min <= max) return [min === 0 ? -0 : min, max === 0 ? 0 : max]
+    return [this.#minBytes, this.#maxBytes]
   }
 }
 

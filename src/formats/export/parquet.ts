@@ -7,15 +7,15 @@ import type { KeyValue, RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
-import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
-import { type DecodedTypes, isUndecoded, NO_TYPES, otherTypeError } from './decoded-types.ts'
+import { ByteView, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
+import { type DecodedTypes, isUndecoded, NO_TYPES, typeMismatchError } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
 import { timestampElement } from './leaf-types.ts'
 import { NamedSchemas } from './named-schemas.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
-import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, GroupPieces } from './parquet-groups.ts'
-import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
+import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, RowGroupPieceSizer } from './parquet-groups.ts'
+import { exportColumnsOf, type Column, type ExportWriter, UNDECODED_COLUMNS } from './row.ts'
 import { type FieldNulls, TypedColumn } from './typed-column.ts'
 
 /**
@@ -119,16 +119,16 @@ export async function parquetWriter(
   const library = await import('./parquet-file.ts')
   const table = new TableColumns(library, options, types)
   const columns = [
-    ...columnsOf(hasLabel).map((name) => table.column(name)),
+    ...exportColumnsOf(hasLabel).map((name) => table.column(name)),
     ...types.undecoded.map((part) => table.undecoded(part)),
   ]
   const root = { name: 'root', num_children: columns.length }
   const schema = [root, ...columns.flatMap((column) => column.schema)]
   const file = new library.ParquetFile(schema)
-  const isOfBatch = (column: TableColumn): boolean =>
+  const isBatchColumn = (column: TableColumn): boolean =>
     BATCH_COLUMNS.includes(column.schema[0]?.name ?? '')
-  const ofBatch = new BatchColumns(columns.filter(isOfBatch))
-  const ofRecord = columns.filter((column) => !isOfBatch(column))
+  const batchColumns = new BatchColumns(columns.filter(isBatchColumn))
+  const recordColumns = columns.filter((column) => !isBatchColumn(column))
   let rows = 0
   let size = 0
   /**
@@ -142,12 +142,12 @@ export async function parquetWriter(
     piece = { rows: -rows, bytes: -bytes }
     return fill
   }
-  const sizing = new GroupPieces()
+  const sizing = new RowGroupPieceSizer()
   const schemas = new NamedSchemas()
   const typed = Object.values(table.typed)
   const job: ParquetJob = { format: 'parquet', options, types }
   const writeGroup = (): Uint8Array => {
-    ofBatch.flush()
+    batchColumns.flush()
     if (rows > 0)
       file.writeGroup(
         columns.flatMap((column) => column.leaves()),
@@ -161,8 +161,8 @@ export async function parquetWriter(
   return {
     begin: () => file.take(),
     add: (view, from) => {
-      ofBatch.add(view, from)
-      for (const column of ofRecord) column.add(view, from)
+      batchColumns.add(view, from)
+      for (const column of recordColumns) column.add(view, from)
       schemas.add(view)
       rows++
       size += 64 + view.key.length + view.value.length
@@ -174,7 +174,7 @@ export async function parquetWriter(
     flush: writeGroup,
     pieces: {
       sizing,
-      job: () => (rows === 0 || sizing.areGroups ? job : undefined),
+      job: () => (rows === 0 || sizing.fillsGroups ? job : undefined),
       needsNext: () => rows > 0,
       cut: () => {
         const fill = takeFill()
@@ -310,7 +310,7 @@ class TableColumns {
 
   /** Returns the column for the bytes of the keys or values that could not be decoded. */
   undecoded(part: Part): TableColumn {
-    return this.#plain({ name: UNDECODED[part], ...bytes, ...optional }, (to, view) =>
+    return this.#plain({ name: UNDECODED_COLUMNS[part], ...bytes, ...optional }, (to, view) =>
       isUndecoded(view, part) ? to.addBytes(view[part]) : to.addNull(),
     )
   }
@@ -345,7 +345,8 @@ class TableColumns {
     const takesUndecoded = undecoded.includes(part)
     const add = (view: RecordView): void => {
       const hasColumn = takesUndecoded || view.context.isControl || !isUndecoded(view, part)
-      if (!hasColumn || !column.add(view.record?.decoded?.[part])) throw otherTypeError(view, part)
+      if (!hasColumn || !column.add(view.record?.decoded?.[part]))
+        throw typeMismatchError(view, part)
     }
     return { schema: column.schema, leaves: () => column.leaves(), add }
   }
@@ -360,7 +361,7 @@ class TableColumns {
     const value = { name: 'value', ...bytes, ...optional }
     const keys = new this.#library.LeafColumn([...list, key], this.#options)
     const values = new this.#library.LeafColumn([...list, value], this.#options)
-    const addHeader = (name: ByteRange, content: ByteRange, index: number): void => {
+    const addHeader = (name: ByteView, content: ByteView, index: number): void => {
       keys.addBytes(name, index > 0 ? 1 : 0)
       values.addBytes(content, index > 0 ? 1 : 0)
       this.headerBytes += 64 + name.length + Math.max(content.length, 0)
@@ -388,10 +389,10 @@ class TableColumns {
     textOf: (view: RecordView, from: PartitionColumns | undefined) => string | undefined,
   ): TableColumn {
     let last: string | undefined
-    let range = new ByteRange()
+    let range = new ByteView()
     return this.#plain(element, (to, view, from) => {
       const next = textOf(view, from)
-      if (next !== last) range = ByteRange.of(next === undefined ? null : Buffer.from(next))
+      if (next !== last) range = ByteView.of(next === undefined ? null : Buffer.from(next))
       last = next
       to.addBytes(range)
     })
@@ -430,7 +431,7 @@ function jsonOf(view: RecordView, part: Part): string | undefined {
  * Returns a key or value, and throws InvalidInputError if it is not UTF-8, because such bytes could
  * not be restored from a text column.
  */
-function checkedText(view: RecordView, part: Part): ByteRange {
+function checkedText(view: RecordView, part: Part): ByteView {
   const cell = view[part].toBuffer()
   if (cell === null || isUtf8(cell)) return view[part]
   throw new InvalidInputError(`the ${part} at offset ${view.offset} is not UTF-8`, {

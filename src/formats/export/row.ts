@@ -13,7 +13,7 @@ import type { RecordWindow } from '../../sources/read/record-window.ts'
  * The columns of an exported table in their order, which are also the fields of a record in JSON.
  * docs/reference/files.md documents their types.
  */
-export const COLUMNS = [
+export const EXPORT_COLUMN_NAMES = [
   'topic',
   'partition',
   'offset',
@@ -32,7 +32,7 @@ export const COLUMNS = [
 ] as const
 
 /** The names of the extra columns for the bytes of keys and values that could not be decoded. */
-export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
+export const UNDECODED_COLUMNS = { key: 'undecodedKey', value: 'undecodedValue' } as const
 
 /**
  * The column that marks a tombstone. CSV with a column for each field has it, because empty cells
@@ -41,11 +41,11 @@ export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as con
  */
 export const TOMBSTONE_COLUMN = 'isTombstone'
 
-export type Column = (typeof COLUMNS)[number]
+export type Column = (typeof EXPORT_COLUMN_NAMES)[number]
 
 /** @param hasLabel whether rows name their partition, with the columns `topic` and `partition` */
-export function columnsOf(hasLabel: boolean): readonly Column[] {
-  return hasLabel ? COLUMNS : COLUMNS.slice(2)
+export function exportColumnsOf(hasLabel: boolean): readonly Column[] {
+  return hasLabel ? EXPORT_COLUMN_NAMES : EXPORT_COLUMN_NAMES.slice(2)
 }
 
 /** Turns selected records into the bytes of a file. */
@@ -67,7 +67,7 @@ export interface ExportWriter {
    * returns their number. They must belong to the partition of the last record. The window is not
    * advanced, and the next {@link add} returns their output.
    */
-  addRows?(window: RecordWindow, most: number): number
+  addRows?(window: RecordWindow, maxRows: number): number
   /** Returns the output that is still buffered. */
   flush(): Uint8Array
   /** Returns the bytes at the end of the file, which follow those of {@link flush}. */
@@ -125,7 +125,7 @@ const NOTHING = Buffer.alloc(0)
 export function textWriter(format: {
   readonly begin: string
   readonly write: (out: TextBuffer, view: RecordView, from: PartitionColumns | undefined) => void
-  readonly writeRows?: (out: TextBuffer, window: RecordWindow, most: number) => number
+  readonly writeRows?: (out: TextBuffer, window: RecordWindow, maxRows: number) => number
   readonly end?: string
 }): ExportWriter {
   const out = new TextBuffer()
@@ -139,10 +139,10 @@ export function textWriter(format: {
       isTaken = out.length >= CHUNK_BYTES || out.hasLarge
       return isTaken ? out.parts() : undefined
     },
-    addRows: (window, most) => {
+    addRows: (window, maxRows) => {
       if (isTaken) out.clear()
       isTaken = false
-      return format.writeRows?.(out, window, most) ?? 0
+      return format.writeRows?.(out, window, maxRows) ?? 0
     },
     flush: () => {
       if (isTaken) return NOTHING

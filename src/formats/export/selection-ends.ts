@@ -5,7 +5,7 @@
  */
 import type { KafkatsError } from '../../base/errors.ts'
 import type { ReadEvent } from '../../sources/read/record-pass.ts'
-import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import { derivedSource, type PartitionSource } from '../../sources/read/record-source.ts'
 import { watchedSource } from '../../sources/read/watched-source.ts'
 
 /**
@@ -13,7 +13,7 @@ import { watchedSource } from '../../sources/read/watched-source.ts'
  * offset. A pass that learns types ends at such a fault without an error. The export fails only if
  * its last pass, which ends at the last selected record, meets the fault too.
  */
-export class SelectionEnds {
+export class TrailingFaults {
   hasFault = false
   readonly #endOffset: bigint | undefined
   /** The torn tails that only the type passes have found, keyed by file. */
@@ -33,14 +33,14 @@ export class SelectionEnds {
   /**
    * Wraps a source for a type pass, so that it ends silently at such a fault and sets `hasFault`.
    */
-  forTypes(source: RecordSource): RecordSource {
+  forTypes(source: PartitionSource): PartitionSource {
     return derivedSource(source, {
       selectsLast: source.selectsLast,
       open: async (selection) => {
         const pass = await source.open(selection)
         let hasEnded = false
         let isAtEndOffset = false
-        const judged = (event: ReadEvent | undefined): ReadEvent | undefined => {
+        const checked = (event: ReadEvent | undefined): ReadEvent | undefined => {
           const end = this.#endOffset
           if (event?.kind === 'tail' && !source.isBeingWritten()) {
             this.#tails.set(event.error.file, event.error)
@@ -61,7 +61,7 @@ export class SelectionEnds {
           next: () => {
             if (hasEnded) return undefined
             const event = pass.next()
-            return event instanceof Promise ? event.then(judged) : judged(event)
+            return event instanceof Promise ? event.then(checked) : checked(event)
           },
           // With an end offset each batch has to be checked, so no window of several batches is
           // offered.
@@ -78,7 +78,7 @@ export class SelectionEnds {
    * Wraps a source for the last pass. A torn tail that this pass reports itself is removed from
    * `notes`.
    */
-  forLastPass(source: RecordSource): RecordSource {
+  forLastPass(source: PartitionSource): PartitionSource {
     return watchedSource(source, (event) => {
       if (event.kind === 'tail') this.#tails.delete(event.error.file)
     })

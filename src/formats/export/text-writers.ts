@@ -1,9 +1,9 @@
-import { type CsvOptions, csvWriter } from './csv.ts'
+import { type CsvExportOptions, csvWriter } from './csv.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
 import { type ExportWriter, withTextPieces } from './row.ts'
 
 /** The settings of a text writer as plain data, which can be sent to a worker thread. */
-export interface TextJob extends CsvOptions {
+export interface TextJob extends CsvExportOptions {
   readonly format: 'csv' | 'tsv' | 'json' | 'ndjson'
 }
 
@@ -11,7 +11,7 @@ export interface TextJob extends CsvOptions {
  * Returns the export writer of a text format. Except for a JSON list, worker threads can write
  * parts of the file.
  */
-export function writerFor(format: TextJob['format'], options: CsvOptions): ExportWriter {
+export function textWriterFor(format: TextJob['format'], options: CsvExportOptions): ExportWriter {
   const { encodings, isLabelled, escapeFormulas } = options
   // The first object of a list has no comma before it, so a worker would have to know whether any
   // record precedes its own.

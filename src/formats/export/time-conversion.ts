@@ -14,7 +14,7 @@ import {
   anyColumnTest,
   type ColumnType,
   JSON_TYPE,
-  type RecordType,
+  type RecordColumnType,
 } from '../decode/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
@@ -139,8 +139,8 @@ export function typeWithoutOverflow(value: unknown, from: ColumnType, to: Column
 
 function recordWithoutOverflow(
   record: Record<string, unknown>,
-  from: RecordType,
-  to: RecordType,
+  from: RecordColumnType,
+  to: RecordColumnType,
 ): ColumnType {
   let fields: Map<string, ColumnType> | undefined
   for (const [name, stored] of from.fields) {

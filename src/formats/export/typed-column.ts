@@ -1,10 +1,10 @@
 import type { SchemaElement } from 'hyparquet'
 import assert from 'node:assert'
 import { afterValue, LETTER_N, OPEN_LIST } from '../../base/text/json-scan.ts'
-import { type ColumnType, type RecordType, TypedValue } from '../decode/column-type.ts'
+import { type ColumnType, type RecordColumnType, TypedValue } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { JsonValue, TypedJson } from '../decode/json-text.ts'
-import { type ColumnLoop, findColumnLoop, type LoopField } from './column-loop.ts'
+import { type ColumnLoop, findColumnLoop, type ColumnLoopField } from './column-loop.ts'
 import { guessTest } from './decoded-types.ts'
 import { type LeafType, leafType } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
@@ -26,7 +26,7 @@ const optional = { repetition_type: 'OPTIONAL' } as const
 
 type Path = readonly SchemaElement[]
 
-export type FieldNulls = LoopField['nulls']
+export type FieldNulls = ColumnLoopField['nulls']
 
 /** The top-level column of the decoded keys or of the decoded values, with all leaves below it. */
 export class TypedColumn {
@@ -46,7 +46,7 @@ export class TypedColumn {
   /** The conversion of times for each schema's type, or null if its values need none. */
   readonly #conversions = new WeakMap<ColumnType, Conversion | null>()
   readonly #fits: (decoded: unknown) => boolean
-  readonly #loopFields: LoopField[] = []
+  readonly #loopFields: ColumnLoopField[] = []
   #loop: ColumnLoop | undefined
   #hasJson = false
 
@@ -329,7 +329,7 @@ function listContent(item: Field, path: Path, onItems: (count: number) => void):
   }
 }
 
-function recordContent(type: RecordType, fields: readonly Field[]): Content {
+function recordContent(type: RecordColumnType, fields: readonly Field[]): Content {
   const names = [...type.fields.keys()]
   const members = new JsonMembers(names)
   const { starts, ends } = members

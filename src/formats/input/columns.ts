@@ -5,8 +5,8 @@
  * counts as a table whose columns are its members.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { COLUMNS, TOMBSTONE_COLUMN, UNDECODED } from '../export/row.ts'
-import { listed, quoted } from './record.ts'
+import { EXPORT_COLUMN_NAMES, TOMBSTONE_COLUMN, UNDECODED_COLUMNS } from '../export/row.ts'
+import { quotedList, quotedExcerpt } from './record.ts'
 
 /** The fields of a record that a column can fill. */
 const FIELDS = [
@@ -26,17 +26,17 @@ export type ChosenField = (typeof CHOSEN_FIELDS)[number]
  * The names of an export's columns, in lower case. Those that fill no field describe the log that
  * the record was read from, and may be dropped.
  */
-const OF_EXPORTS: ReadonlySet<string> = new Set(
-  [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
+const EXPORT_AND_FIELD_NAMES: ReadonlySet<string> = new Set(
+  [...FIELDS, ...EXPORT_COLUMN_NAMES].map((name) => name.toLowerCase()),
 )
-const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
-const OF_KCL = /^(?:leader_epoch|delivery_count)$/
+const KCAT_COLUMNS = /^(?:tstype|broker|(?:key|value)_schema_id)$/
+const KCL_COLUMNS = /^(?:leader_epoch|delivery_count)$/
 /**
  * Matches the names that pandas gives to an unnamed index: empty in CSV, and `__index_level_0__` in
  * Parquet.
  */
-const OF_INDEX = /^(?:__index_level_0__)?$/
-const OF_DECODED_ROWS = /^(?:(?:key|value)(?:SchemaId|Decoder)|hasKey|isTombstone)$/
+const PANDAS_INDEX = /^(?:__index_level_0__)?$/
+const DECODING_COLUMNS = /^(?:(?:key|value)(?:SchemaId|Decoder)|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
 /** The columns that the user has chosen with flags. Names match in any letter case. */
@@ -180,20 +180,20 @@ export function layoutOf(
     const name = choice?.[field]
     if (name === undefined || (field === 'timestamp' && name === '')) continue
     const column = find(name)
-    if (column === -1 && choice?.mayBeAbsent !== true) throw absentColumn(name, names)
+    if (column === -1 && choice?.mayBeAbsent !== true) throw missingColumnError(name, names)
     if (field !== 'timestamp' && column !== columns[field]) {
       // An export's encoding columns describe its own `key` and `value` columns, whichever field
       // those are chosen for.
       const own = (['key', 'value'] as const).find((each) => find(each) === column)
       columns[`${field}Encoding`] = own === undefined ? -1 : find(`${own}Encoding`)
-      columns[UNDECODED[field]] = -1
+      columns[UNDECODED_COLUMNS[field]] = -1
     }
     columns[field] = column
   }
   const base64 = (['key', 'value'] as const).flatMap((field) => {
     const column = isDump && (choice?.[field] ?? field) === field ? find(`${field}_base64`) : -1
     if (column === -1) return []
-    columns[columns[field] === -1 ? field : UNDECODED[field]] = column
+    columns[columns[field] === -1 ? field : UNDECODED_COLUMNS[field]] = column
     return column
   })
   const used = new Set(Object.values(columns))
@@ -202,14 +202,14 @@ export function layoutOf(
   const has = (...all: string[]): boolean => all.every((name) => lowerNames.includes(name))
   const isPrinted = has('timestamptype')
   const unused = namesOf((column) => !used.has(column)).filter(
-    (name) => !(isPrinted && OF_DECODED_ROWS.test(name)),
+    (name) => !(isPrinted && DECODING_COLUMNS.test(name)),
   )
   // These unused columns are not part of any known export, so they must be the user's data.
-  const foreign = unused.filter(
+  const dataColumns = unused.filter(
     (name) =>
-      !OF_EXPORTS.has(name.toLowerCase()) &&
-      !(isKcat && OF_KCAT.test(name)) &&
-      !(isDump && OF_KCL.test(name)),
+      !EXPORT_AND_FIELD_NAMES.has(name.toLowerCase()) &&
+      !(isKcat && KCAT_COLUMNS.test(name)) &&
+      !(isDump && KCL_COLUMNS.test(name)),
   )
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only a combination of them shows
@@ -217,7 +217,8 @@ export function layoutOf(
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
   const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
   const hasData =
-    foreign.length > 0 || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
+    dataColumns.length > 0 ||
+    (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
   const lacksValues = choice !== undefined && choice.value === undefined && columns.value === -1
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
@@ -232,7 +233,8 @@ export function layoutOf(
     (lacksValues
       ? areFields
       : isField('value') &&
-        (foreign.some((name) => isField(name) && !isType(name)) || (areFields && has('timestamp'))))
+        (dataColumns.some((name) => isField(name) && !isType(name)) ||
+          (areFields && has('timestamp'))))
   // An export with a column for each field has lost the bytes of its records, even if one of its columns is `value`.
   const hasFieldColumns =
     isPrinted &&
@@ -240,10 +242,10 @@ export function layoutOf(
     has('controltype') &&
     !has('keyencoding', 'valueencoding')
   const isNoRecord = columns.key === -1 && !isOfRecords
-  const isCertain =
+  const isSurelyWholeRow =
     choice !== undefined &&
     (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
-  if (isCertain || (lacksValues && (isChosen || hasData || isNoRecord))) {
+  if (isSurelyWholeRow || (lacksValues && (isChosen || hasData || isNoRecord))) {
     const { key, timestamp, keyEncoding, undecodedKey } = columns
     const kept = {
       key,
@@ -253,23 +255,23 @@ export function layoutOf(
     }
     return { ...WHOLE_ROW, ...kept, base64, plainJson, isFromLog }
   }
-  if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
+  if (!isChosen) refuseIncomplete(columns, dataColumns, choice !== undefined)
   const isExport = has('offset')
   const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
   const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
   const typeOf = (part: 'key' | 'value'): number =>
     schemas?.[part] === true && !plainJson.includes(part) ? names.indexOf(`${part}Type`) : -1
   const [keyType, valueType] = [typeOf('key'), typeOf('value')]
-  const about = (part: 'key' | 'value', name: string): number =>
+  const describingColumn = (part: 'key' | 'value', name: string): number =>
     isPrinted && names[columns[part]] === part ? names.indexOf(name) : -1
-  const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])].filter(
-    (name) => name !== names[keyType] && name !== names[valueType],
-  )
+  const dropped = [
+    ...new Set([...dataColumns, ...[...unused, ...lostTopic].filter(isLost)]),
+  ].filter((name) => name !== names[keyType] && name !== names[valueType])
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
   // A `topic` column can be dropped as the records' source only if there is also a `key` column.
   // Otherwise it may be the user's data.
   const unneeded = find('key') === -1 ? [] : lostTopic
-  const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
+  const index = keepsAll ? dropped.find((name) => PANDAS_INDEX.test(name)) : undefined
   // The JSON of rpk and kcl shows a tombstone by leaving out the value.
   const isObject = choice === undefined || choice.mayBeAbsent === true
   const omitsNullValue =
@@ -279,12 +281,12 @@ export function layoutOf(
     base64,
     keyType,
     valueType,
-    keySchemaId: about('key', 'keySchemaId'),
-    valueSchemaId: about('value', 'valueSchemaId'),
-    keyDecoder: about('key', 'keyDecoder'),
-    valueDecoder: about('value', 'valueDecoder'),
-    hasKey: about('key', 'hasKey'),
-    isTombstone: about('value', TOMBSTONE_COLUMN),
+    keySchemaId: describingColumn('key', 'keySchemaId'),
+    valueSchemaId: describingColumn('value', 'valueSchemaId'),
+    keyDecoder: describingColumn('key', 'keyDecoder'),
+    valueDecoder: describingColumn('value', 'valueDecoder'),
+    hasKey: describingColumn('key', 'hasKey'),
+    isTombstone: describingColumn('value', TOMBSTONE_COLUMN),
     isPrinted,
     isFromLog,
     isWholeRow: false,
@@ -296,7 +298,7 @@ export function layoutOf(
     dropped,
     dropsData:
       choice === undefined
-        ? !isFromLog && dropped.some((name) => foreign.includes(name))
+        ? !isFromLog && dropped.some((name) => dataColumns.includes(name))
         : keepsAll && dropped.some((name) => name !== index && !unneeded.includes(name)),
   }
 }
@@ -310,7 +312,7 @@ function fieldsOf(columnOf: (field: Field) => number): Record<Field, number> {
 
 function refuseIncomplete(
   columns: Record<Field, number>,
-  foreign: readonly string[],
+  dataColumns: readonly string[],
   hasFlags: boolean,
 ): void {
   if (columns.value !== -1) return
@@ -319,9 +321,9 @@ function refuseIncomplete(
     : '"kafkats import" makes a value of any JSON object'
   if (columns.key === -1)
     throw new InvalidArgumentError('it has neither "key" nor "value"', { hint })
-  if (foreign[0] === undefined) return
+  if (dataColumns[0] === undefined) return
   throw new InvalidArgumentError(
-    `it has no "value" field, and ${quoted(foreign[0])} is not a field of a record; to append a null value, write "value":null`,
+    `it has no "value" field, and ${quotedExcerpt(dataColumns[0])} is not a field of a record; to append a null value, write "value":null`,
     { hint },
   )
 }
@@ -331,12 +333,12 @@ function refuseIncomplete(
  *
  * @param more Text to append to the hint.
  */
-export function absentColumn(
+export function missingColumnError(
   name: string,
   names: readonly (string | undefined)[],
   more = '',
 ): InvalidArgumentError {
-  return new InvalidArgumentError(`there is no column ${quoted(name)}`, {
-    hint: `the columns are ${listed(names.filter((each) => each !== undefined))}${more}`,
+  return new InvalidArgumentError(`there is no column ${quotedExcerpt(name)}`, {
+    hint: `the columns are ${quotedList(names.filter((each) => each !== undefined))}${more}`,
   })
 }

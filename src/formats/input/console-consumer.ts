@@ -11,7 +11,7 @@ import {
   keyForm,
 } from './console-headers.ts'
 import { decodeBytes } from '../encoding.ts'
-import { noteOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
+import { setNextOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
 import { atLine, NO_HEADERS } from './record.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
 
@@ -78,7 +78,7 @@ export class ConsoleReader implements TextReader {
     for (const text of recordTexts(bytes.subarray(this.position))) {
       if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
       to.lines[to.count] = this.line
-      if (schemas !== undefined) noteOrigin(to, { line: this.line, file })
+      if (schemas !== undefined) setNextOrigin(to, { line: this.line, file })
       try {
         if (!SUMMARY.test(text)) to.add(this.#record(text, sample))
       } catch (error) {

@@ -27,7 +27,7 @@ const STACK_FRAME = /^at [^\s(]+\(/
  */
 const NEXT_HEADER = /^(?![\w.-]+:)[^]*?,[a-z_][\w.-]*:/i
 /** Matches the names of headers that usually hold free text, such as error messages. */
-const OF_ERROR =
+const FREE_TEXT_HEADER =
   /(?:exception|error|err|message|msg|reason|cause|stacktrace|description|note|comment):/i
 
 /**
@@ -65,7 +65,7 @@ export function checkHeaders(
   const value = text.slice(first.length + 1 + (hasKey ? second.length + 1 : 0))
   const isKeyCut = hasHeaders && hasKey && second.endsWith('\n')
   if (endsLine ? STACK_FRAME.test(second) : isKeyCut && STACK_FRAME.test(value))
-    throw cutHeader('a stack trace with tabs')
+    throw tabInHeaderError('a stack trace with tabs')
   if (!hasHeaders || !value.includes('\t') || isNested(value))
     return endsLine || isKeyCut ? 'unclear' : 'clear'
   // If the second field looks like the other records' keys, the extra tabs probably come after the
@@ -79,13 +79,13 @@ export function checkHeaders(
     (hasKey && NEXT_HEADER.test(second) && !isNested(second))
   const lastHeader = first.split(BETWEEN_HEADERS).at(-1) ?? ''
   const endsWithValue =
-    ((hasJsonValues && keyForms.has(keyForm(otherKey))) || OF_ERROR.test(lastHeader)) &&
+    ((hasJsonValues && keyForms.has(keyForm(otherKey))) || FREE_TEXT_HEADER.test(lastHeader)) &&
     isNested(otherValue)
-  if (continues || endsWithValue) throw cutHeader('a tab')
+  if (continues || endsWithValue) throw tabInHeaderError('a tab')
   return 'unclear'
 }
 
-function cutHeader(contents: string): InvalidArgumentError {
+function tabInHeaderError(contents: string): InvalidArgumentError {
   return new InvalidArgumentError(
     `a header or the key seems to hold ${contents}, and kafka-console-consumer also puts a tab before the key and the value`,
     {

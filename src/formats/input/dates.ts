@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
-import { quoted } from './record.ts'
+import { quotedExcerpt } from './record.ts'
 
 export const DATE_ORDERS = ['dmy', 'mdy'] as const
 
@@ -43,7 +43,7 @@ export class YearLastDates {
     if (dayFirst === monthFirst) return dayFirst
     const first = this.order === 'dmy' ? 'day' : 'month'
     throw new InvalidArgumentError(
-      `${what} ${quoted(text)} ${this.order === undefined ? 'is ambiguous' : `is not a date with the ${first} first`}`,
+      `${what} ${quotedExcerpt(text)} ${this.order === undefined ? 'is ambiguous' : `is not a date with the ${first} first`}`,
       {
         hint: 'import takes the order of day and month from --date-order dmy or --date-order mdy, for all rows',
       },

@@ -12,7 +12,7 @@ type Part = 'key' | 'value'
  * The name of the decoder for each part of an export, key or value, whose text differs from the
  * records' original bytes.
  */
-export type Decoders = Readonly<Partial<Record<Part, string | undefined>>>
+export type PartDecoderNames = Readonly<Partial<Record<Part, string | undefined>>>
 
 /**
  * Whether a decoder's output is the original bytes, apart from their spelling. That includes

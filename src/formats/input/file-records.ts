@@ -9,7 +9,7 @@ import type { PipedParquet } from './parquet/source.ts'
 import type { ValueOptions } from './parquet/values.ts'
 import { namingErrors, type RecordGroups } from './record.ts'
 
-export interface FileOptions extends TextOptions, ValueOptions {
+export interface ImportReaderOptions extends TextOptions, ValueOptions {
   /** The format of the files. If it is undefined, each file's format is detected. */
   readonly format: ImportFormat | undefined
   readonly pipedParquet: PipedParquet
@@ -21,18 +21,18 @@ export interface FileOptions extends TextOptions, ValueOptions {
  * Reads the records of the files of an `import` once, in order, in any format. Only one file is
  * open at a time.
  */
-export class FileRecords {
+export class ImportReader {
   /** How the current file is interpreted: its format and the roles of its columns. */
   decisions: ImportDecisions = {}
   readonly #files: readonly ImportFile[]
-  readonly #options: FileOptions
+  readonly #options: ImportReaderOptions
   readonly #namedFields = new NamedFields()
   #input: Input | undefined
   #earlierBytes = 0
   #parquetBytes: number | undefined
 
   /** @param pipe The opened input, if the only file is a pipe, which cannot be opened again. */
-  constructor(files: readonly ImportFile[], options: FileOptions, pipe?: Input) {
+  constructor(files: readonly ImportFile[], options: ImportReaderOptions, pipe?: Input) {
     this.#files = files
     this.#options = options
     this.#input = pipe
@@ -65,7 +65,7 @@ export class FileRecords {
 
   async *#groupsOf({ path, sizeInBytes, pathColumns }: ImportFile, input: Input): RecordGroups {
     const { pipedParquet } = this.#options
-    const given = pipedParquet.isHeld ? 'parquet' : this.#options.format
+    const given = pipedParquet.isSpooled ? 'parquet' : this.#options.format
     const { format, isGuessed } = await formatOf(input, given, this.#options.csv)
     this.decisions = { format }
     const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)

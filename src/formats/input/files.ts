@@ -9,7 +9,7 @@ import { naturalOrder } from '../../base/text/natural-order.ts'
 import { formatOfName } from './format-names.ts'
 import { isStdin, makeStdinRepeatable } from './input.ts'
 import { type PathColumn, pathColumnsOf } from './path-columns.ts'
-import { listed, quoted } from './record.ts'
+import { quotedList, quotedExcerpt } from './record.ts'
 
 export interface ImportFile {
   /** The file's path, or `-` for stdin. */
@@ -44,7 +44,7 @@ const OTHER_TABLE = /\.(?:avro|orc|xlsx?|ods|arrow|feather|pq|parq|psv)$/i
  * @param options.format The format that the user gave, if any. The names of the files in a
  * directory then need not show it.
  */
-export function filesOf(
+export function listImportFiles(
   paths: readonly string[],
   options: { readonly format: string | undefined; readonly onNote: (text: string) => void },
 ): ImportFile[] {
@@ -56,7 +56,7 @@ export function filesOf(
     const [outer] = pathColumnsOf([[basename(resolve(path, stat.isFile() ? '..' : '.'))]]).flat()
     if (outer !== undefined)
       options.onNote(
-        `the column ${quoted(outer.name)} in the path is not added to the rows; name the table's directory to get it`,
+        `the column ${quotedExcerpt(outer.name)} in the path is not added to the rows; name the table's directory to get it`,
       )
     return stat.isFile()
       ? [{ path, sizeInBytes: stat.size, pathColumns: [] }]
@@ -74,7 +74,7 @@ export function filesOf(
 
 function tableIn(
   directory: string,
-  { format, onNote }: Parameters<typeof filesOf>[1],
+  { format, onNote }: Parameters<typeof listImportFiles>[1],
 ): ImportFile[] {
   const all = filesBelow(directory)
   const named = all.filter((path) =>
@@ -99,10 +99,10 @@ function tableIn(
   for (const path of taken) taken.delete(`${path}.zst`)
   const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
   const stems = new Set([...taken].map((path) => stemOf(relative(directory, path))))
-  const data = others.filter((path) => showsData(path, stems, format))
+  const data = others.filter((path) => suggestsMissedData(path, stems, format))
   if (data.length > 0) {
     throw new InvalidArgumentError(
-      `${directory} also has data that cannot be imported as it is: ${listed(data)}`,
+      `${directory} also has data that cannot be imported as it is: ${quotedList(data)}`,
       {
         hint: 'unpack, convert or rename those files, or name the files to import',
       },
@@ -110,7 +110,7 @@ function tableIn(
   }
   if (others.length > 0)
     onNote(
-      `these files are left out, because their names do not show the format: ${listed(others)}`,
+      `these files are left out, because their names do not show the format: ${quotedList(others)}`,
     )
   const paths = all.filter((path) => taken.has(path))
   const columns = pathColumnsOf(paths.map((path) => relative(directory, dirname(path)).split(sep)))
@@ -132,7 +132,11 @@ function tableIn(
  * @param format The format that the user has chosen, which deliberately leaves out the files of
  * other formats.
  */
-function showsData(path: string, stems: ReadonlySet<string>, format: string | undefined): boolean {
+function suggestsMissedData(
+  path: string,
+  stems: ReadonlySet<string>,
+  format: string | undefined,
+): boolean {
   const unpacked = path.replace(PACKED, '')
   const plain = unpacked.replace(ROTATED, '')
   const own = formatOfName(plain)

@@ -5,14 +5,14 @@
  */
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { ConsoleReader, isConsoleOutput } from './console-consumer.ts'
-import type { CsvOptions } from './csv/dialect.ts'
+import type { CsvInputOptions } from './csv/dialect.ts'
 import { CsvReader } from './csv/reader.ts'
 import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
 import { asRowObjects, mayBeColumnObject } from './json/column-object.ts'
 import { JsonReader } from './json/reader.ts'
 import { type LineForm, LineReader, parseSeparator } from './lines.ts'
-import { isEmptyLine, type RecordGroups, takenRows } from './record.ts'
+import { isEmptyLine, type RecordGroups, filterRows } from './record.ts'
 import type { TableOptions } from './table.ts'
 import { TableFiller } from './table-filler.ts'
 import {
@@ -22,7 +22,7 @@ import {
   LINE_FEED,
   recordsIn,
   type TextReader,
-  withoutMark,
+  withoutByteOrderMark,
   withoutReturns,
 } from './text-reader.ts'
 
@@ -37,7 +37,7 @@ export interface TextOptions extends TableOptions {
    * the values (`--tabs-in-values`).
    */
   readonly hasTabsInValues?: boolean | undefined
-  readonly csv?: CsvOptions | undefined
+  readonly csv?: CsvInputOptions | undefined
   /**
    * Whether the format was guessed from the contents, because neither a flag nor the file's name
    * gives it.
@@ -73,7 +73,7 @@ const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)
 export async function formatOf(
   input: Input,
   given: ImportFormat | undefined,
-  csv: CsvOptions = {},
+  csv: CsvInputOptions = {},
 ): Promise<{ readonly format: ImportFormat; readonly isGuessed: boolean }> {
   const start = (await input.start(FORMAT_BYTES)).subarray(0, FORMAT_BYTES)
   const [, kind, hint] =
@@ -169,12 +169,12 @@ export async function* lineRecords(
       ? asUtf8(input, charset)
       : form === 'bytes'
         ? input.chunks()
-        : withoutMark(input)
+        : withoutByteOrderMark(input)
   const hasLines = form === 'text' || (form === 'clean' && delimiter?.includes(LINE_FEED) === true)
   if (hasLines && delimiter?.includes(CARRIAGE_RETURN) === false) chunks = withoutReturns(chunks)
   const groups = recordsIn(chunks, reader, filler)
   if (!hasObjects) return yield* groups
-  for await (const group of groups) yield takenRows(group, isEmptyLine, (isEmpty) => !isEmpty)
+  for await (const group of groups) yield filterRows(group, isEmptyLine, (isEmpty) => !isEmpty)
 }
 
 /**

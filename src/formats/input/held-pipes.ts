@@ -16,7 +16,7 @@ const READ_BYTES = 256 * 1024
  */
 const NOTE_AFTER_MS = 3000
 
-export interface HoldingOptions {
+export interface SpoolOptions {
   /**
    * The longest time for which a look-ahead waits for the end of a pipe. The default is no limit.
    */
@@ -29,11 +29,11 @@ export interface HoldingOptions {
  * if a look-ahead begins before the main read has passed `MAX_MEMORY_BYTES`. Otherwise the spool is
  * dropped, so an endless pipe takes no more room. The caller must close it.
  */
-export class HeldPipes {
-  readonly #pipes = new Map<string, HeldPipe>()
-  readonly #options: HoldingOptions
+export class SpooledPipes {
+  readonly #pipes = new Map<string, SpooledPipe>()
+  readonly #options: SpoolOptions
 
-  constructor(options: HoldingOptions = {}) {
+  constructor(options: SpoolOptions = {}) {
     this.#options = options
   }
 
@@ -51,13 +51,13 @@ export class HeldPipes {
   #open(
     path: string | undefined,
     options: InputOptions | undefined,
-    read: (pipe: HeldPipe) => AsyncGenerator<Buffer, void, void>,
+    read: (pipe: SpooledPipe) => AsyncGenerator<Buffer, void, void>,
   ): Input {
     let pipe = this.#pipes.get(path ?? '-')
     if (pipe === undefined) {
       const input = Input.open(path, options)
       if (input.sizeInBytes !== undefined && !isStdin(path)) return input
-      this.#pipes.set(path ?? '-', (pipe = new HeldPipe(input, this.#options)))
+      this.#pipes.set(path ?? '-', (pipe = new SpooledPipe(input, this.#options)))
     }
     const chunks = Object.assign(read(pipe), { destroy: (): void => undefined })
     return new Input(pipe.input.name, chunks, pipe.input.sizeInBytes, options)
@@ -69,9 +69,9 @@ export class HeldPipes {
   }
 }
 
-class HeldPipe {
+class SpooledPipe {
   readonly input: Input
-  readonly #options: HoldingOptions
+  readonly #options: SpoolOptions
   readonly #source: AsyncIterator<Buffer>
   /** The first chunks of the pipe, up to `MAX_MEMORY_BYTES`. */
   #memory: Buffer[] = []
@@ -82,10 +82,10 @@ class HeldPipe {
   #pull: Promise<void> | undefined
   #state: 'open' | 'ended' | 'dropped' = 'open'
   /** The time at which the first look-ahead began, from `performance.now()`. */
-  #heldSince: number | undefined
+  #lookAheadSince: number | undefined
   #isNoted = false
 
-  constructor(input: Input, options: HoldingOptions) {
+  constructor(input: Input, options: SpoolOptions) {
     this.input = input
     this.#options = options
     this.#source = input.chunks()[Symbol.asyncIterator]()
@@ -93,7 +93,7 @@ class HeldPipe {
 
   async *read(): AsyncGenerator<Buffer, void, void> {
     yield* this.#chunks(async () => {
-      const isAwaited = this.#heldSince !== undefined && this.#leftMs > 0
+      const isAwaited = this.#lookAheadSince !== undefined && this.#leftMs > 0
       if (this.#memoryBytes < MAX_MEMORY_BYTES || isAwaited || this.#pull !== undefined)
         return this.#pulled().then(() => true)
       this.#drop()
@@ -103,7 +103,7 @@ class HeldPipe {
   }
 
   readAgain(): AsyncGenerator<Buffer, void, void> {
-    const since = (this.#heldSince ??= performance.now())
+    const since = (this.#lookAheadSince ??= performance.now())
     return this.#chunks(async () => {
       const leftMs = this.#leftMs
       if (leftMs < Infinity) return leftMs > 0 && !(await isSlower(this.#pulled(), leftMs))
@@ -121,7 +121,7 @@ class HeldPipe {
 
   get #leftMs(): number {
     const { maxWaitMs = Infinity } = this.#options
-    return (this.#heldSince ?? 0) + maxWaitMs - performance.now()
+    return (this.#lookAheadSince ?? 0) + maxWaitMs - performance.now()
   }
 
   /**
@@ -148,12 +148,12 @@ class HeldPipe {
     return (this.#pull ??= this.#source.next().then((next) => {
       if (this.#state === 'dropped') return
       if (next.done === true) this.#state = 'ended'
-      else this.#keep(next.value)
+      else this.#spool(next.value)
       this.#pull = undefined
     }))
   }
 
-  #keep(chunk: Buffer): void {
+  #spool(chunk: Buffer): void {
     if (this.#memoryBytes < MAX_MEMORY_BYTES) {
       this.#memory.push(Buffer.from(chunk))
       this.#memoryBytes += chunk.length

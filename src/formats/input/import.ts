@@ -7,23 +7,29 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { type FileOptions, FileRecords } from './file-records.ts'
-import { filesOf, type ImportFile } from './files.ts'
+import { type ImportReaderOptions, ImportReader } from './file-records.ts'
+import { listImportFiles, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
-import { HeldPipes } from './held-pipes.ts'
+import { SpooledPipes } from './held-pipes.ts'
 import { isStdin } from './input.ts'
 import { NotJsonError } from './json/items.ts'
 import { PipedParquet } from './parquet/source.ts'
 import {
-  isOfTopic,
+  namesTopicPartition,
   type PartitionChoice,
-  PartitionFilter,
-  severalPartitions,
-  topicOf,
+  SourcePartitionFilter,
+  severalPartitionsError,
+  sourceTopicOf,
 } from './partitions.ts'
-import { InvalidLineError, once, type RecordGroups, takenRows, withFirst } from './record.ts'
+import {
+  InvalidLineError,
+  withoutRepeatedNotes,
+  type RecordGroups,
+  filterRows,
+  peekFirst,
+} from './record.ts'
 
-export interface ImportOptions extends Omit<FileOptions, 'pipedParquet'> {
+export interface ImportOptions extends Omit<ImportReaderOptions, 'pipedParquet'> {
   readonly dateOrder: DateOrder | undefined
   readonly partitions: PartitionChoice
 }
@@ -57,8 +63,8 @@ export async function openImport(
   paths: readonly string[],
   given: ImportOptions,
 ): Promise<ImportInput> {
-  const onNote = once(given.onNote)
-  const files = filesOf(paths, { ...given, onNote })
+  const onNote = withoutRepeatedNotes(given.onNote)
+  const files = listImportFiles(paths, { ...given, onNote })
   const options = {
     ...given,
     dates: new YearLastDates(given.dateOrder),
@@ -69,12 +75,12 @@ export async function openImport(
   const quiet = { ...options, onNote: (): void => undefined }
   const piped = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
   if (files.length > 1) await refuseUnlikeFiles(files, quiet)
-  const pipes = new HeldPipes({ onNote })
+  const pipes = new SpooledPipes({ onNote })
   const name = paths.length > 1 ? 'the input' : isStdin(paths[0]) ? 'stdin' : paths[0]
-  const records = new FileRecords(files, options, piped && pipes.open(piped.path))
+  const records = new ImportReader(files, options, piped && pipes.open(piped.path))
   const again = (): RecordGroups => {
     const fresh = { ...quiet, dates: new YearLastDates(given.dateOrder) }
-    return new FileRecords(files, fresh, piped && pipes.openAgain(piped.path)).groups()
+    return new ImportReader(files, fresh, piped && pipes.openAgain(piped.path)).groups()
   }
   const close = (): void => {
     records.close()
@@ -83,21 +89,22 @@ export async function openImport(
   }
   try {
     const all = await withTopicChoice(records.groups(), again, options.partitions)
-    const { first, groups } = await withFirst(
-      chosen(all.groups, new PartitionFilter(name, all.choice, onNote)),
+    const { first, groups } = await peekFirst(
+      filterPartitions(all.groups, new SourcePartitionFilter(name, all.choice, onNote)),
     )
     if (all.choice.take === 'one-partition' && first?.partition !== undefined) {
       if (await hasRecord(again(), (partition) => partition !== first.partition))
-        throw severalPartitions(name, first.partition)
+        throw severalPartitionsError(name, first.partition)
     }
     const total = files.reduce((sum, { sizeInBytes = 0 }) => sum + sizeInBytes, 0)
     return {
       groups,
-      isWithoutTopic: first !== undefined && !isOfTopic(first.partition),
+      isWithoutTopic: first !== undefined && !namesTopicPartition(first.partition),
       decisions: { files: files.length, ...records.decisions },
       sizeInBytes: piped === undefined ? total : undefined,
       doneBytes: () => records.doneBytes,
-      readAgain: () => chosen(again(), new PartitionFilter(name, all.choice, quiet.onNote)),
+      readAgain: () =>
+        filterPartitions(again(), new SourcePartitionFilter(name, all.choice, quiet.onNote)),
       close,
     }
   } catch (error) {
@@ -126,24 +133,24 @@ function withFormatHint(error: unknown): unknown {
  */
 async function refuseUnlikeFiles(
   files: readonly ImportFile[],
-  options: FileOptions,
+  options: ImportReaderOptions,
 ): Promise<void> {
-  let ofRows: string | undefined
-  let ofRecords: string | undefined
+  let wholeRowFile: string | undefined
+  let recordFile: string | undefined
   let withTimes: string | undefined
   let withoutTimes: string | undefined
   for (const file of files) {
-    const records = new FileRecords([file], options)
+    const records = new ImportReader([file], options)
     const groups = records.groups()
-    const { first } = await withFirst(groups).finally(() => groups.return())
+    const { first } = await peekFirst(groups).finally(() => groups.return())
     if (first === undefined) continue
-    if (records.decisions.isWholeRow === true) ofRows ??= file.path
-    else ofRecords ??= file.path
+    if (records.decisions.isWholeRow === true) wholeRowFile ??= file.path
+    else recordFile ??= file.path
     if (first.table.timestampOf(first.start) === undefined) withoutTimes ??= file.path
     else withTimes ??= file.path
-    if (ofRows === undefined || ofRecords === undefined) continue
+    if (wholeRowFile === undefined || recordFile === undefined) continue
     throw new InvalidInputError(
-      `${ofRecords} holds records, but ${ofRows} is a table whose rows become values`,
+      `${recordFile} holds records, but ${wholeRowFile} is a table whose rows become values`,
       {
         file: file.path,
         hint: 'import them one by one, or give --whole-row, which makes a JSON value of each row',
@@ -174,18 +181,21 @@ async function withTopicChoice(
   readonly groups: RecordGroups
 }> {
   if (choice.take === 'by-first') {
-    const { first, groups } = await withFirst(input)
-    return { choice: { take: isOfTopic(first?.partition) ? 'all' : 'one-partition' }, groups }
+    const { first, groups } = await peekFirst(input)
+    return {
+      choice: { take: namesTopicPartition(first?.partition) ? 'all' : 'one-partition' },
+      groups,
+    }
   }
   if (choice.take !== 'one-topic') return { choice, groups: input }
   const named = { take: 'topic', name: choice.name } as const
-  const { first, groups } = await withFirst(input)
+  const { first, groups } = await peekFirst(input)
   let known = first?.partition
   if (known === undefined) return { choice, groups }
-  const topic = topicOf(known)
+  const topic = sourceTopicOf(known)
   if (topic === choice.name) return { choice: named, groups }
   const isOfOther = (partition: string | undefined): boolean =>
-    partition !== undefined && partition !== known && topicOf((known = partition)) !== topic
+    partition !== undefined && partition !== known && sourceTopicOf((known = partition)) !== topic
   return { choice: (await hasRecord(again(), isOfOther)) ? named : choice, groups }
 }
 
@@ -193,9 +203,12 @@ function partitionOf(table: InputTable, row: number): string | undefined {
   return table.partitionOf(row)
 }
 
-async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGroups {
+async function* filterPartitions(
+  groups: RecordGroups,
+  filter: SourcePartitionFilter,
+): RecordGroups {
   for await (const group of groups)
-    yield takenRows(group, partitionOf, (partition) => filter.takes(partition))
+    yield filterRows(group, partitionOf, (partition) => filter.takes(partition))
   filter.end()
 }
 
@@ -209,7 +222,7 @@ async function hasRecord(
 ): Promise<boolean> {
   try {
     for await (const group of groups) {
-      if (takenRows(group, partitionOf, isSought).next().done !== true) return true
+      if (filterRows(group, partitionOf, isSought).next().done !== true) return true
     }
   } catch (error) {
     throwIfMachineFailure(error)

@@ -55,8 +55,8 @@ export class Input {
   /** The size of the file as it is stored; undefined for a pipe or a terminal. */
   readonly sizeInBytes: number | undefined
   readonly #stream: Chunks
-  readonly #chunks: ReadAhead
-  readonly #stored: ReadAhead
+  readonly #chunks: PeekableChunks
+  readonly #stored: PeekableChunks
   readonly #isWhole: boolean
   #doneBytes = 0
 
@@ -65,8 +65,8 @@ export class Input {
     this.sizeInBytes = sizeInBytes
     this.#stream = stream
     this.#isWhole = options.isWhole === true
-    this.#stored = new ReadAhead(this.#counted())
-    this.#chunks = this.#isWhole ? this.#stored : new ReadAhead(unzipped(this.#stored, name))
+    this.#stored = new PeekableChunks(this.#counted())
+    this.#chunks = this.#isWhole ? this.#stored : new PeekableChunks(unzipped(this.#stored, name))
   }
 
   /**
@@ -225,7 +225,7 @@ function sizeOfFile(fd: number): number | undefined {
  * match, because a short first line in a pipe must not wait for more input.
  */
 async function findCompression(
-  source: ReadAhead,
+  source: PeekableChunks,
 ): Promise<(typeof COMPRESSIONS)[number] | undefined> {
   for (const compression of COMPRESSIONS) {
     const { magic } = compression
@@ -236,7 +236,7 @@ async function findCompression(
   return undefined
 }
 
-async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer, void, void> {
+async function* unzipped(source: PeekableChunks, name: string): AsyncGenerator<Buffer, void, void> {
   const compression = await findCompression(source)
   if (compression === undefined) return yield* source
   const plain = compression.open()
@@ -257,7 +257,7 @@ async function* copiesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
 }
 
 /** A stream of chunks that allows peeking at its beginning without consuming it. */
-class ReadAhead implements AsyncIterable<Buffer> {
+class PeekableChunks implements AsyncIterable<Buffer> {
   readonly #source: AsyncGenerator<Buffer, void, void>
   #ahead: Buffer[] = []
 

@@ -15,7 +15,7 @@ export const MAX_ROW_BYTES = 128 * MIB
 export const MAX_LARGE_ROW_BYTES = 2000 * MIB
 /** The most bytes that one byte can take in JSON, which writes a control character as `\u0000`. */
 const MAX_ESCAPE_BYTES = 6
-export const MAX_COLUMNS = 100_000
+export const MAX_INPUT_COLUMNS = 100_000
 /** The limit for all column names of a table together, because they become strings. */
 export const MAX_NAMES_BYTES = 16 * MIB
 export const MAX_JSON_DEPTH = 1000

@@ -4,7 +4,7 @@
  */
 import type { Views } from '../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
-import { type InputTable, ROW_NUMBERS } from '../../records/input-table.ts'
+import { type InputTable, RANGE_ENTRIES_PER_ROW } from '../../records/input-table.ts'
 
 /** The functions that `lines.c` exports. */
 interface Calls {
@@ -54,7 +54,11 @@ export class LineLoop {
 
   constructor({ calls, memory }: Loops, delimiter: number, separator: Buffer) {
     this.#calls = calls as Calls
-    this.#numbers = new Int32Array(memory, this.#calls.linesMemory(), ROWS + ROW_NUMBERS * MAX_ROWS)
+    this.#numbers = new Int32Array(
+      memory,
+      this.#calls.linesMemory(),
+      ROWS + RANGE_ENTRIES_PER_ROW * MAX_ROWS,
+    )
     this.#bytes = new Uint8Array(memory, this.#numbers.byteOffset + this.#numbers.byteLength)
     this.#delimiter = delimiter
     this.#separator = separator
@@ -80,7 +84,7 @@ export class LineLoop {
     const size = this.#numbers[USED_BYTES] ?? 0
     to.addRanges(
       window,
-      this.#numbers.subarray(ROWS, ROWS + ROW_NUMBERS * count),
+      this.#numbers.subarray(ROWS, ROWS + RANGE_ENTRIES_PER_ROW * count),
       size,
       this.hasKeys,
     )

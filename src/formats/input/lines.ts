@@ -8,8 +8,8 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
 import { findLineLoop, type LineLoop } from './line-loop.ts'
-import { noteOrigin, type OriginOptions } from './origin.ts'
-import { InvalidLineError, quoted } from './record.ts'
+import { setNextOrigin, type OriginOptions } from './origin.ts'
+import { InvalidLineError, quotedExcerpt } from './record.ts'
 import {
   CARRIAGE_RETURN,
   LINE_END,
@@ -101,7 +101,7 @@ export class LineReader implements TextReader {
       if (keyEnd !== -1) this.#hasKeys = true
       to.setRange(to.count, KEY, window, start, keyEnd === -1 ? -1 : keyEnd - start)
       to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
-      if (schemas !== undefined) noteOrigin(to, { line: this.line, file, unit: to.input.unit })
+      if (schemas !== undefined) setNextOrigin(to, { line: this.line, file, unit: to.input.unit })
       to.lines[to.count] = this.line++
       to.endRow(undefined, undefined)
     }
@@ -136,7 +136,7 @@ export class LineReader implements TextReader {
         String.raw`-D '\r' ends a record at each, and --input whole makes one record of the input`,
       )
     } else if (this.line === 1) {
-      onNote(`the input has no delimiter ${quoted(String(delimiter))}, so it is one record`)
+      onNote(`the input has no delimiter ${quotedExcerpt(String(delimiter))}, so it is one record`)
     } else if (line.at(-1) === LINE_FEED) {
       onNote(
         `the line feed at the end of the input ${line.length === 1 ? 'becomes a record' : 'stays in the last record'}`,

@@ -1,4 +1,4 @@
-import { listed } from './record.ts'
+import { quotedList } from './record.ts'
 
 /**
  * Makes the column names of an input table unique, by numbering each repetition: `total`,
@@ -22,6 +22,7 @@ export function distinctNames<Name extends string | undefined>(
     renamed.push(`${name}_${count}`)
     return `${name}_${count}`
   })
-  if (renamed.length > 0) onNote?.(`columns that repeat a name are numbered: ${listed(renamed)}`)
+  if (renamed.length > 0)
+    onNote?.(`columns that repeat a name are numbered: ${quotedList(renamed)}`)
   return distinct
 }

@@ -10,7 +10,7 @@ import { isConsoleOutput } from './console-consumer.ts'
 import { asciiOf } from './formats.ts'
 import type { Input } from './input.ts'
 import { parseSeparator } from './lines.ts'
-import { quoted } from './record.ts'
+import { quotedExcerpt } from './record.ts'
 
 /**
  * The least size of a chunk that may end inside the first batch. The batch's header alone then
@@ -95,7 +95,7 @@ export async function refuseWithoutKeys(input: Input, flags: LineFlags): Promise
   const where = start.length < KEYLESS_BYTES ? '' : `the first ${KEYLESS_BYTES / 1024} KiB of `
   const hint = text.includes('\t') ? String.raw`-K '\t' splits at a tab` : '-K names another one'
   throw new InvalidInputError(
-    `no line of ${where}${input.name} has the key separator ${quoted(String(separator))}`,
+    `no line of ${where}${input.name} has the key separator ${quotedExcerpt(String(separator))}`,
     { file: input.name, hint: `${hint}; without -K, each line is a value with a null key` },
   )
 }

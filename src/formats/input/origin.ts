@@ -26,7 +26,7 @@ export interface OriginOptions {
  *   json     any other value of such a format, as JSON
  *   row      all columns, as a JSON object
  */
-export type Form = 'text' | 'string' | 'json' | 'row'
+export type PartForm = 'text' | 'string' | 'json' | 'row'
 
 /** The facts about the input table that all its rows share. */
 export interface TableOrigin {
@@ -47,8 +47,8 @@ export interface TableOrigin {
 
 export interface RowOrigin extends InputPlace {
   /** The forms of the key and the value. Both are `text` by default. */
-  readonly keyForm?: Form
-  readonly valueForm?: Form
+  readonly keyForm?: PartForm
+  readonly valueForm?: PartForm
   /**
    * The parsed `keyType` and `valueType` columns of an export, which name the types to encode with.
    */
@@ -64,11 +64,11 @@ export interface RowOrigin extends InputPlace {
 }
 
 /** Sets the origin of the table's next row. */
-export function noteOrigin(table: InputTable, origin: RowOrigin): void {
+export function setNextOrigin(table: InputTable, origin: RowOrigin): void {
   table.origins[table.count] = origin
 }
 
-export function originOf(table: InputTable, row: number): RowOrigin | undefined {
+export function rowOriginOf(table: InputTable, row: number): RowOrigin | undefined {
   return table.origins[row] as RowOrigin | undefined
 }
 

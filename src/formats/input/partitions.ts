@@ -5,7 +5,7 @@
  */
 import { InvalidInputError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { isLivePartitionFolder, parsePartitionFolder } from '../../storage/index.ts'
+import { isLivePartitionDir, parsePartitionDir } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Which records an import takes, by the source partition that they name. */
@@ -28,7 +28,7 @@ export type PartitionChoice =
 const MAX_LISTED = 10
 
 /** Applies a {@link PartitionChoice} to the records of an input, in order. */
-export class PartitionFilter {
+export class SourcePartitionFilter {
   readonly #file: string
   readonly #choice: PartitionChoice
   readonly #seen = new Set<string>()
@@ -51,7 +51,7 @@ export class PartitionFilter {
     if (partition !== undefined && partition !== this.#last) {
       this.#refuseMerge(partition)
       this.#seen.add((this.#last = partition))
-      this.#lastTopic = topicOf(partition)
+      this.#lastTopic = sourceTopicOf(partition)
     }
     if (
       this.#choice.take === 'topic' &&
@@ -78,7 +78,9 @@ export class PartitionFilter {
   }
 
   #endTopic(topic: string): void {
-    const others = [...new Set(Array.from(this.#seen, topicOf))].filter((each) => each !== topic)
+    const others = [...new Set(Array.from(this.#seen, sourceTopicOf))].filter(
+      (each) => each !== topic,
+    )
     if (others.length === 0) return
     const names = namesText(others)
     if (!this.#hasTaken) {
@@ -91,14 +93,15 @@ export class PartitionFilter {
   #refuseMerge(partition: string): void {
     const { take } = this.#choice
     const [first = partition] = this.#seen
-    if (take === 'one-partition' && this.#hasTaken) throw severalPartitions(this.#file, partition)
-    if (take !== 'one-topic' || topicOf(first) === topicOf(partition)) return
-    const message = `${this.#file} holds records of several topics: ${topicOf(first)} and ${topicOf(partition)}`
+    if (take === 'one-partition' && this.#hasTaken)
+      throw severalPartitionsError(this.#file, partition)
+    if (take !== 'one-topic' || sourceTopicOf(first) === sourceTopicOf(partition)) return
+    const message = `${this.#file} holds records of several topics: ${sourceTopicOf(first)} and ${sourceTopicOf(partition)}`
     throw new InvalidInputError(message, { file: this.#file, hint: mergeHint(partition) })
   }
 }
 
-export function severalPartitions(file: string, partition: string): InvalidInputError {
+export function severalPartitionsError(file: string, partition: string): InvalidInputError {
   const message = `${file} is an export of several partitions, ${partition} among them`
   return new InvalidInputError(message, { file, hint: mergeHint(partition) })
 }
@@ -111,10 +114,10 @@ function mergeHint(partition: string): string {
  * Whether a record's source is an ordinary partition name such as `orders-0`, so that it can go
  * back to that partition in a log directory.
  */
-export function isOfTopic(partition: string | undefined): boolean {
-  return partition !== undefined && isLivePartitionFolder(partition)
+export function namesTopicPartition(partition: string | undefined): boolean {
+  return partition !== undefined && isLivePartitionDir(partition)
 }
 
-export function topicOf(partition: string): string {
-  return parsePartitionFolder(partition)?.topic ?? partition
+export function sourceTopicOf(partition: string): string {
+  return parsePartitionDir(partition)?.topic ?? partition
 }

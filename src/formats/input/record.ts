@@ -5,7 +5,7 @@
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shortList } from '../../base/text/short-list.ts'
-import { type InputName, placeText } from '../../records/input-place.ts'
+import { type InputName, inputPlaceText } from '../../records/input-place.ts'
 import { type Headers, type InputRows, type InputTable, VALUE } from '../../records/input-table.ts'
 
 export const NO_HEADERS: Headers = []
@@ -24,7 +24,7 @@ export type RecordGroups = AsyncGenerator<RecordGroup, void, void>
  * Filters a group. `kindOf` classifies each row, and `takes` decides for each run of consecutive
  * rows of one kind. It is called only after the rows before that run have been consumed.
  */
-export function* takenRows<Kind>(
+export function* filterRows<Kind>(
   group: RecordGroup,
   kindOf: (table: InputTable, row: number) => Kind,
   takes: (kind: Kind) => boolean,
@@ -43,7 +43,7 @@ export function* takenRows<Kind>(
  * Peeks at the first record. The returned `groups` replace the given ones, and still include that
  * record.
  */
-export async function withFirst(groups: RecordGroups): Promise<{
+export async function peekFirst(groups: RecordGroups): Promise<{
   readonly first: (InputRows & { readonly partition: string | undefined }) | undefined
   readonly groups: RecordGroups
 }> {
@@ -72,7 +72,7 @@ export async function withFirst(groups: RecordGroups): Promise<{
  * Wraps `onNote` so that each distinct note is passed on only once, because many files or rows
  * would repeat it.
  */
-export function once(onNote: (text: string) => void): (text: string) => void {
+export function withoutRepeatedNotes(onNote: (text: string) => void): (text: string) => void {
   const noted = new Set<string>()
   return (text) => {
     if (!noted.has(text)) onNote(text)
@@ -111,9 +111,9 @@ export function atLine(error: unknown, lineNumber: number): unknown {
  * Adds the file, and the unit in which the input is counted (line, row or record), to an
  * InvalidLineError that has no file yet. Any other error is returned as it is.
  */
-export function inInput(error: unknown, { file, unit = 'line' }: InputName): unknown {
+export function withInputName(error: unknown, { file, unit = 'line' }: InputName): unknown {
   if (!(error instanceof InvalidLineError) || error.file !== undefined) return error
-  const place = placeText({ file, unit, line: error.lineNumber })
+  const place = inputPlaceText({ file, unit, line: error.lineNumber })
   return Object.assign(error, { file, message: `${place}: ${error.reason}` })
 }
 
@@ -123,13 +123,13 @@ export async function* namingErrors(groups: RecordGroups, name: InputName): Reco
     try {
       yield* group
     } catch (error) {
-      throw inInput(error, name)
+      throw withInputName(error, name)
     }
   }
   try {
     for await (const group of groups) yield recordsOf(group)
   } catch (error) {
-    throw inInput(error, name)
+    throw withInputName(error, name)
   }
 }
 
@@ -137,12 +137,12 @@ const MAX_QUOTED_LENGTH = 60
 const MAX_LISTED = 20
 
 /** Quotes a name or a field of the input for a message. A long one is cut to its beginning. */
-export function quoted(text: string): string {
+export function quotedExcerpt(text: string): string {
   const isLong = text.length > MAX_QUOTED_LENGTH
   return JSON.stringify(isLong ? `${text.slice(0, MAX_QUOTED_LENGTH)}…` : text)
 }
 
 /** Lists quoted names for a message. A long list is cut to its first names. */
-export function listed(names: readonly string[]): string {
-  return shortList(names.map(quoted), MAX_LISTED)
+export function quotedList(names: readonly string[]): string {
+  return shortList(names.map(quotedExcerpt), MAX_LISTED)
 }

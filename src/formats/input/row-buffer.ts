@@ -2,7 +2,7 @@ import { copyRange, padded } from '../../base/bytes/copy-range.ts'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { Views } from '../../base/bytes/views.ts'
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
-import type { Field, InputTable } from '../../records/input-table.ts'
+import type { InputField, InputTable } from '../../records/input-table.ts'
 
 const QUOTE = 0x22
 const ZERO = 0x30
@@ -54,7 +54,7 @@ export class RowBuffer {
    * Makes the bytes in `[start, end)` the key or value of the table's next row, without copying
    * them.
    */
-  place(start: number, to: InputTable, field: Field, end = this.length): void {
+  place(start: number, to: InputTable, field: InputField, end = this.length): void {
     to.setRange(to.count, field, this.#views, start, end - start)
   }
 

@@ -1,4 +1,4 @@
-import type { Field, InputTable } from '../../records/input-table.ts'
+import type { InputField, InputTable } from '../../records/input-table.ts'
 
 /**
  * The kind of a cell's contents:
@@ -29,7 +29,7 @@ export interface Row {
   /** Returns all columns as one JSON object. */
   json(): Uint8Array
   /** Makes the bytes of a text cell the key or value of the next row of `to`, without a copy. */
-  placeText?(column: number, to: InputTable, field: Field): void
+  placeText?(column: number, to: InputTable, field: InputField): void
   /**
    * Makes a cell the headers of the next row of `to`, if the reader has already encoded them from
    * pairs of UTF-8. Returns whether it did.

@@ -6,28 +6,28 @@ import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-t
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import {
-  absentColumn,
+  missingColumnError,
   type ChosenField,
   type ColumnChoice,
   type Layout,
   layoutOf,
 } from './columns.ts'
 import { YearLastDates } from './dates.ts'
-import { decodedError, type Decoders } from './decoded-parts.ts'
+import { decodedError, type PartDecoderNames } from './decoded-parts.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type CellEncoding, decodeCell, ESCAPED_TOPIC } from '../encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
 import type { NamedFields } from './json/named-fields.ts'
 import {
-  type Form,
-  noteOrigin,
+  type PartForm,
+  setNextOrigin,
   type OriginOptions,
   type TableOrigin,
   withoutSchemaIds,
 } from './origin.ts'
 import { type PathColumn, withPathColumns } from './path-columns.ts'
-import { listed, NO_HEADERS, quoted } from './record.ts'
+import { quotedList, NO_HEADERS, quotedExcerpt } from './record.ts'
 import type { Row } from './row.ts'
 import { TimeColumn } from './time-column.ts'
 import type { TimeUnit } from './timestamp.ts'
@@ -71,7 +71,7 @@ export interface TableOptions extends OriginOptions {
    * The decoders that have changed the keys and values, according to the metadata of an exported
    * file.
    */
-  readonly decoders?: Decoders | undefined
+  readonly decoders?: PartDecoderNames | undefined
   readonly onNote: (text: string) => void
   readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
 }
@@ -163,7 +163,7 @@ export class Table {
   /** Returns the error for a field that a flag names, but that no JSON object of the input has. */
   absentError(field: ChosenField): InvalidArgumentError {
     const more = field === 'key' ? '; without --key-column the keys are null' : ''
-    return absentColumn(this.#options.columns?.[field] ?? field, this.#names, more)
+    return missingColumnError(this.#options.columns?.[field] ?? field, this.#names, more)
   }
 
   /**
@@ -228,7 +228,7 @@ export class Table {
     }
     const field = JSON.stringify(name)
     const filter = `jq -c ${shellQuoted(`select(has(${field}))`)} FILE | kafkats import …`
-    return absentColumn(
+    return missingColumnError(
       name,
       this.#names,
       `; --whole-row in place of --value-column makes a JSON value of each object, and "${filter}" leaves out those without the field; to delete a key, write ${field}:null`,
@@ -254,8 +254,8 @@ export class Table {
   }
 
   /** Adds the record of a row to `to`. `line` is the row's number in the input, for messages. */
-  add(own: Row, line: number, to: InputTable): void {
-    const row = this.#withPathColumns?.(own) ?? own
+  add(sourceRow: Row, line: number, to: InputTable): void {
+    const row = this.#withPathColumns?.(sourceRow) ?? sourceRow
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
@@ -279,7 +279,7 @@ export class Table {
     const valueForm = isWholeRow ? 'row' : ownForm
     const keyType = typeNamesOf(row, this.#layout.keyType)
     const valueType = typeNamesOf(row, this.#layout.valueType)
-    noteOrigin(to, {
+    setNextOrigin(to, {
       line,
       file: this.#options.file,
       keyForm,
@@ -371,7 +371,9 @@ export class Table {
       if (this.#takesDecoded(field)) return 'utf8'
       throw decodedError(field, undefined, this.#options.columns !== undefined)
     }
-    throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
+    throw new InvalidArgumentError(
+      `${quotedExcerpt(word)} is not an encoding: give utf8, base64 or hex`,
+    )
   }
 
   #placeHeaders(row: Row, column: number, to: InputTable): void {
@@ -385,7 +387,9 @@ export class Table {
   #headerEncodingOf(row: Row): Encoding {
     const word = this.#wordOf(row, this.#layout.headerEncoding) ?? this.#headerEncoding
     if (word === 'utf8' || word === 'base64' || word === 'hex') return word
-    throw new InvalidArgumentError(`headerEncoding ${quoted(word)} is not utf8, base64 or hex`)
+    throw new InvalidArgumentError(
+      `headerEncoding ${quotedExcerpt(word)} is not utf8, base64 or hex`,
+    )
   }
 
   #headersOf(row: Row, column: number, encoding: Encoding): Headers {
@@ -398,7 +402,7 @@ export class Table {
       // The column holds no headers, although its name suggested that, so it is dropped.
       const hint = error.hint === undefined ? '' : `; ${error.hint}`
       this.#options.onNote(
-        `${error.message}, so the column ${quoted(this.#names[column] ?? '')} is left out${hint}`,
+        `${error.message}, so the column ${quotedExcerpt(this.#names[column] ?? '')} is left out${hint}`,
       )
       this.#options.onDecided?.({ headersColumn: undefined })
       this.#layout = { ...this.#layout, headers: -1 }
@@ -464,14 +468,14 @@ export class Table {
 }
 
 function columnsText(names: readonly string[]): string {
-  return `the ${names.length === 1 ? 'column' : 'columns'} ${listed(names)}`
+  return `the ${names.length === 1 ? 'column' : 'columns'} ${quotedList(names)}`
 }
 
 /**
  * Returns the form of a cell for the encoder. A null counts as text, because `--key` may still
  * replace it by text.
  */
-function formOf(row: Row, column: number, table: TableOrigin): Form {
+function formOf(row: Row, column: number, table: TableOrigin): PartForm {
   const kind = column === -1 ? 'null' : row.kindOf(column)
   if (kind === 'null' || table.text !== undefined) return 'text'
   return kind === 'json' || (kind === 'bytes' && row.isJson?.(column) === true) ? 'json' : 'string'

@@ -10,7 +10,7 @@ import type { InputTable } from '../../records/input-table.ts'
 import { CharsetError, UTF8_MARK, Utf8Converter } from '../../base/text/charset.ts'
 import type { Input } from './input.ts'
 import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
-import { inInput, InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
+import { withInputName, InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
 import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a
@@ -71,7 +71,7 @@ export async function* asUtf8(
  * Yields the chunks of an input that need not be text. Only a byte order mark changes them: the
  * mark is dropped, and UTF-16 is converted to UTF-8.
  */
-export async function* withoutMark(input: Input): AsyncGenerator<Buffer, void, void> {
+export async function* withoutByteOrderMark(input: Input): AsyncGenerator<Buffer, void, void> {
   const start = await startWithMark(input)
   const charset = getBOMEncoding(start)
   // Binary data may begin like the mark of UTF-16. Real UTF-16 also has NULs, in its line ends and
@@ -97,17 +97,17 @@ async function startWithMark(input: Input): Promise<Buffer> {
 export async function* withoutReturns(
   chunks: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, void> {
-  let held = ''
+  let pendingReturn = ''
   for await (const chunk of chunks) {
-    if (held === '' && !chunk.includes(CARRIAGE_RETURN)) {
+    if (pendingReturn === '' && !chunk.includes(CARRIAGE_RETURN)) {
       yield chunk
       continue
     }
-    const text = (held + chunk.toString('latin1')).replaceAll('\r\n', '\n')
-    held = text.endsWith('\r') ? '\r' : ''
-    yield Buffer.from(text.slice(0, text.length - held.length), 'latin1')
+    const text = (pendingReturn + chunk.toString('latin1')).replaceAll('\r\n', '\n')
+    pendingReturn = text.endsWith('\r') ? '\r' : ''
+    yield Buffer.from(text.slice(0, text.length - pendingReturn.length), 'latin1')
   }
-  yield Buffer.from(held)
+  yield Buffer.from(pendingReturn)
 }
 
 /**
@@ -137,7 +137,7 @@ export async function* recordsIn(
     if (length <= maxRowBytes()) return
     const message = `it has more than ${inMebibytes(maxRowBytes())}, the limit for a line or row`
     const error = new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
-    throw inInput(error, filler.input)
+    throw withInputName(error, filler.input)
   }
   try {
     for await (const chunk of chunks) {

@@ -3,9 +3,9 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { ColumnChoice, Layout } from './columns.ts'
 import type { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { InvalidLineError, quoted } from './record.ts'
+import { InvalidLineError, quotedExcerpt } from './record.ts'
 import type { Row } from './row.ts'
-import { timestampOf, timeTextOf, type TimeUnit } from './timestamp.ts'
+import { cellTimestampOf, timeTextOf, type TimeUnit } from './timestamp.ts'
 
 /**
  * The milliseconds of the years 2001 to 2286. Neither a time in seconds nor a date without
@@ -74,7 +74,7 @@ export class TimeColumn {
   }
 
   /** Sets the column's cells in the first rows, if the reader has sampled them. */
-  preview(cells: readonly string[]): void {
+  setSample(cells: readonly string[]): void {
     this.#sample = cells
   }
 
@@ -90,7 +90,7 @@ export class TimeColumn {
     dates: YearLastDates,
   ): bigint | undefined {
     const { timeUnit } = this.#options
-    if (isFromLog) return column === -1 ? undefined : timestampOf(row, column, dates, timeUnit)
+    if (isFromLog) return column === -1 ? undefined : cellTimestampOf(row, column, dates, timeUnit)
     const time = column === -1 ? undefined : this.#timeOf(row, column, dates)
     if (time !== undefined && timeUnit === undefined && (time < MIN_PLAIN || time >= MAX_PLAIN))
       this.#refuseOtherUnit(row, column, time)
@@ -115,7 +115,7 @@ export class TimeColumn {
    */
   #timeOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
     try {
-      return timestampOf(row, column, dates, this.#options.timeUnit)
+      return cellTimestampOf(row, column, dates, this.#options.timeUnit)
     } catch (error) {
       const { columns } = this.#options
       const isSuggested = columns !== undefined && columns.timestamp === undefined
@@ -132,7 +132,7 @@ export class TimeColumn {
     if (this.#sample.some((cell) => LIKE_TIME.test(cell))) return
     this.#options.onDecided?.({ timestampColumn: undefined })
     this.#options.onNote(
-      `the column ${quoted(name)} is left out, because it begins without a time; the records get the time of the import`,
+      `the column ${quotedExcerpt(name)} is left out, because it begins without a time; the records get the time of the import`,
     )
   }
 

@@ -3,7 +3,7 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
 import type { YearLastDates } from './dates.ts'
-import { quoted } from './record.ts'
+import { quotedExcerpt } from './record.ts'
 import type { Row } from './row.ts'
 
 export const TIME_UNITS = ['s', 'ms', 'us', 'ns'] as const
@@ -25,7 +25,7 @@ const MAX_TIME_BYTES = 100
  *
  * @param unit The unit of numbers. Without it, a number must be whole milliseconds.
  */
-export function timestampOf(
+export function cellTimestampOf(
   row: Row,
   column: number,
   dates: YearLastDates,
@@ -68,7 +68,9 @@ function scaledTimeOf(row: Row, column: number, unit: TimeUnit): bigint | undefi
   const power = EXPONENTS[unit] + Number(exponent ?? 0) - fraction.length
   const ms = power < 0 ? digits / 10n ** BigInt(-power) : digits * 10n ** BigInt(power)
   if (BigInt.asIntN(64, ms) === ms) return ms
-  throw new InvalidArgumentError(`timestamp ${quoted(text)} is too large for the unit ${unit}`)
+  throw new InvalidArgumentError(
+    `timestamp ${quotedExcerpt(text)} is too large for the unit ${unit}`,
+  )
 }
 
 /**
@@ -101,7 +103,9 @@ function parseTimestamp(text: string, dates: YearLastDates): bigint | undefined 
   const digits = /^(-?\d+)(?:\.0+)?$/.exec(text)?.[1]
   if (digits !== undefined && BigInt.asIntN(64, BigInt(digits)) === BigInt(digits))
     return BigInt(digits)
-  throw new InvalidArgumentError(`timestamp ${quoted(text)} is not a time`, { hint: hintFor(text) })
+  throw new InvalidArgumentError(`timestamp ${quotedExcerpt(text)} is not a time`, {
+    hint: hintFor(text),
+  })
 }
 
 function hintFor(text: string): string {

@@ -1,4 +1,4 @@
-import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import { type InputField, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { decodeBytes } from '../encoding.ts'
 import { atLine, type RecordGroup, type RecordGroups } from './record.ts'
@@ -23,8 +23,8 @@ export async function* resolvingFields(
   { encodings: { key, value }, nullMarker }: FieldNotation,
 ): RecordGroups {
   if (nullMarker === undefined && key === 'utf8' && value === 'utf8') return yield* groups
-  function resolve(table: InputTable, row: number, field: Field, encoding: Encoding): void {
-    if (nullMarker !== undefined && holds(table, row, field, nullMarker)) {
+  function resolve(table: InputTable, row: number, field: InputField, encoding: Encoding): void {
+    if (nullMarker !== undefined && fieldEquals(table, row, field, nullMarker)) {
       table.setBytes(row, field, null)
     } else if (encoding !== 'utf8') {
       const text = table.bytesOf(row, field)
@@ -50,7 +50,7 @@ export async function* resolvingFields(
   for await (const group of groups) yield resolved(group)
 }
 
-function holds(table: InputTable, row: number, field: Field, text: Buffer): boolean {
+function fieldEquals(table: InputTable, row: number, field: InputField, text: Buffer): boolean {
   if (table.lengthOf(row, field) !== text.length) return false
   const { bytes } = table.sourceOf(row, field)
   const start = table.startOf(row, field)

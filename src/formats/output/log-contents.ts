@@ -8,7 +8,7 @@ import { constants, gunzipSync } from 'node:zlib'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { findEntry, ifReachable } from '../../base/platform/file-identity.ts'
 import { isGzip } from '../../base/bytes/signatures.ts'
-import { findSuffix, isText, splitName } from '../../sources/locate/file-kind.ts'
+import { findSuffix, looksLikeText, splitKafkaFileName } from '../../sources/locate/file-kind.ts'
 import { isArchive } from '../../sources/objects/archive-magic.ts'
 import { ReadOnlyFile } from '../../sources/objects/read-only-mount.ts'
 import { isZeroBytes } from '../../storage/index.ts'
@@ -34,7 +34,7 @@ export function hasLogContents(path: string): boolean {
   // Two kinds of files may be replaced unless they have a suffix of Kafka's: one that is all zeros,
   // as an output can be after a power failure, and one whose bytes another hard link keeps.
   const isDispensable = isZeroBytes(head) || findEntry(path)?.nlink !== 1n
-  if (isDispensable && splitName(name).suffix === undefined) return false
+  if (isDispensable && splitKafkaFileName(name).suffix === undefined) return false
   const file = new ReadOnlyFile(path, {
     size: head.length,
     copy: (target, position) => void head.copy(target, 0, position),
@@ -51,7 +51,7 @@ export function beginsLikeOutput(path: string): boolean {
 }
 
 function isOutputHead(head: Buffer): boolean {
-  return isText(head) || head.toString('latin1', 0, PARQUET_MAGIC.length) === PARQUET_MAGIC
+  return looksLikeText(head) || head.toString('latin1', 0, PARQUET_MAGIC.length) === PARQUET_MAGIC
 }
 
 function inflated(head: Buffer | undefined): Buffer | undefined {

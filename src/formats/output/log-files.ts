@@ -22,13 +22,13 @@ import {
   WATERMARK_NAME,
 } from '../../sources/tiered/object-names.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   BACKUP_MANIFEST_NAME,
   BACKUP_UNFINISHED_NAME,
   diskFileSystem,
   hasLeaderEpochs,
   hasLoadedSuffix,
-  isDataRoot,
+  isLogDir,
   isOwnFileName,
   isPartitionByTwoFacts,
   parseFileName,
@@ -55,11 +55,11 @@ export function isLogFile(given: string): boolean {
   // Some file systems ignore the letter case.
   const name = basename(path).toLowerCase().replace(COPY_SUFFIX, '')
   if (isReserved(name)) return true
-  if (basename(dir).startsWith(BACKUP_FOLDER_PREFIX) && BACKUP_NAMES.includes(name)) return true
+  if (basename(dir).startsWith(BACKUP_DIR_PREFIX) && BACKUP_NAMES.includes(name)) return true
   if (findFile(path)?.isDirectory() === true) return isPartition(path)
   // A partition directory may be a link to a directory of any name, so both names are checked.
   const dirs = [dir, inRealDirectory(dirname(given))]
-  if (name === PARTITION_LOCK_NAME) return isDataRoot(diskFileSystem, dir) || dirs.some(isPartition)
+  if (name === PARTITION_LOCK_NAME) return isLogDir(diskFileSystem, dir) || dirs.some(isPartition)
   if (isNumbered(name)) return dirs.some(isPartition) || holdsSegments(dir)
   return (hasLoadedSuffix(basename(path)) && dirs.some(isPartition)) || hasLogContents(path)
 }
@@ -68,7 +68,7 @@ export function isLogFile(given: string): boolean {
  * Whether a file's name alone would make it part of the log if its directory were read as a set of
  * gzipped or renamed segments.
  */
-export function isJoinedByName(path: string): boolean {
+export function wouldBeReadAsSegment(path: string): boolean {
   const name = basename(path).toLowerCase().replace(/\.gz$/, '')
   const dir = dirname(path)
   return parseFileName(name) !== undefined && lacksSegments(dir, diskFileSystem)

@@ -10,13 +10,13 @@ import {
 import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
 import {
   diskFileSystem,
-  isDataRoot,
+  isLogDir,
   makeDurableDirectory,
-  type Origin,
-  Readers,
+  type SourcePartition,
+  SourceReaders,
 } from '../../storage/index.ts'
 import { DirectOutput, findDescriptor, lacksRedirection } from './direct-output.ts'
-import { isJoinedByName, isLogFile } from './log-files.ts'
+import { wouldBeReadAsSegment, isLogFile } from './log-files.ts'
 import { haveSameStart, PartialFile, partialPathOf } from './partial-file.ts'
 
 const OTHER_NAME_HINT = 'name another file for the output'
@@ -37,7 +37,7 @@ export interface OutputOptions {
 
 /** The logs from which an output is made. Their permissions limit those of a new file. */
 export interface OutputSource {
-  origins(): readonly Origin[]
+  origins(): readonly SourcePartition[]
 }
 
 /** The source of an output that contains no data of a log. */
@@ -81,7 +81,7 @@ export class OutputPath {
   }
 
   /** Whether there is a file, complete or not, that `resume` would continue. */
-  get isBegun(): boolean {
+  get hasFileToResume(): boolean {
     return (this.#found ?? findFile(partialPathOf(this.path))) !== undefined
   }
 
@@ -177,7 +177,7 @@ export class OutputPath {
     if (findEntry(dir) !== undefined) return
     let above = dirname(dir)
     while (findEntry(above) === undefined && above !== dirname(above)) above = dirname(above)
-    if (isDataRoot(diskFileSystem, above)) {
+    if (isLogDir(diskFileSystem, above)) {
       throw new InvalidArgumentError(
         `cannot create ${dir}: Kafka does not start if a log directory has other directories than partitions`,
         { file: dir, hint: 'name a directory outside it for the output' },
@@ -214,7 +214,8 @@ export class OutputPath {
     const input = names.find((name) => this.#inputs.dependOn(name))
     if (input !== undefined) throw inputError(input, OTHER_NAME_HINT)
     const file = names.find(
-      (name) => isLogFile(name) || (isJoinedByName(name) && this.#inputs.includes(dirname(name))),
+      (name) =>
+        isLogFile(name) || (wouldBeReadAsSegment(name) && this.#inputs.includes(dirname(name))),
     )
     if (file === undefined) return
     const what =
@@ -229,19 +230,19 @@ export class OutputPath {
     const { path } = this
     const last = linkChain(path).slice(1).at(-1)
     const target = last === undefined ? path : inRealDirectory(last)
-    const begun = partialPathOf(path)
-    this.#refuse([...linkChain(partialPathOf(target)), ...linkChain(begun)])
-    if (target === path || findFile(begun) === undefined)
+    const partialBesideLink = partialPathOf(path)
+    this.#refuse([...linkChain(partialPathOf(target)), ...linkChain(partialBesideLink)])
+    if (target === path || findFile(partialBesideLink) === undefined)
       return PartialFile.resume(target, this.#readersAt(target))
     // `force` and older releases leave their partial file beside the link. If it has other records
     // than the target, it was meant to replace the link.
-    return haveSameStart(begun, target)
+    return haveSameStart(partialBesideLink, target)
       ? PartialFile.resume(target, this.#readersAt(target), path)
       : PartialFile.resume(path, this.#readersAt(path))
   }
 
-  #readersAt(path: string): Readers {
-    return new Readers(this.#source.origins(), path)
+  #readersAt(path: string): SourceReaders {
+    return new SourceReaders(this.#source.origins(), path)
   }
 }
 

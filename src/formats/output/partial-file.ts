@@ -24,7 +24,7 @@ import { findEntry, findFile, ifReachable, isSameFile } from '../../base/platfor
 import { errorCodeOf, isSystemError } from '../../base/platform/system-errors.ts'
 import {
   diskFileSystem,
-  type Readers,
+  type SourceReaders,
   setPermissions,
   syncDescriptor,
   tryPosixLock,
@@ -36,7 +36,7 @@ const { COPYFILE_EXCL, COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } =
  * `.partial`, so that both fit the same limit of a name's length.
  */
 const COPY_SUFFIX = /^\.~[0-9a-f]{6}$/
-const PIECE_BYTES = 1024 * 1024
+const CHUNK_BYTES = 1024 * 1024
 const OWNER_ONLY = 0o600
 
 /** Returns the name that an output has until it is complete. */
@@ -65,10 +65,10 @@ export class PartialFile {
    * The limit that the source logs put on who may read the file. It is undefined if a complete file
    * is replaced, whose mode the user has chosen.
    */
-  readonly #readers: Readers | undefined
+  readonly #readers: SourceReaders | undefined
 
   /** Opens and locks the partial file if one exists, without changing it. */
-  private constructor(path: string, replaced: BigIntStats | undefined, readers?: Readers) {
+  private constructor(path: string, replaced: BigIntStats | undefined, readers?: SourceReaders) {
     this.path = path
     this.partialPath = partialPathOf(path)
     const left = findEntry(this.partialPath)
@@ -81,16 +81,20 @@ export class PartialFile {
         hint: 'name another file for the output',
       })
     }
-    this.#orClose(() => {
-      this.#hold(this.partialPath, O_NOFOLLOW)
+    this.#closeOnError(() => {
+      this.#openAndLock(this.partialPath, O_NOFOLLOW)
       removeCopies(path)
     })
   }
 
   /** Creates an empty partial file. Throws StorageIoError if another command is writing it. */
-  static create(path: string, replaced: BigIntStats | undefined, readers: Readers): PartialFile {
+  static create(
+    path: string,
+    replaced: BigIntStats | undefined,
+    readers: SourceReaders,
+  ): PartialFile {
     const file = new PartialFile(path, replaced, readers)
-    return file.#orClose(() => file.#renew())
+    return file.#closeOnError(() => file.#recreate())
   }
 
   /**
@@ -103,7 +107,7 @@ export class PartialFile {
    */
   static createFor(
     names: { readonly dir: string; readonly realDir: string },
-    readers: Readers,
+    readers: SourceReaders,
   ): PartialFile {
     // The file is created inside, so that it inherits the directory's group and access list, and
     // its lock covers the move.
@@ -125,16 +129,16 @@ export class PartialFile {
    *
    * @param link a symbolic link to `path`, whose partial file is taken over
    */
-  static resume(path: string, readers: Readers, link?: string): PartialFile {
-    const begun = link === undefined ? undefined : new PartialFile(link, undefined)
+  static resume(path: string, readers: SourceReaders, link?: string): PartialFile {
+    const linkPartial = link === undefined ? undefined : new PartialFile(link, undefined)
     try {
       const file = new PartialFile(path, findFile(path), readers)
-      return file.#orClose(() => {
-        file.#continue(begun?.partialPath ?? file.partialPath)
-        begun?.discard()
+      return file.#closeOnError(() => {
+        file.#continue(linkPartial?.partialPath ?? file.partialPath)
+        linkPartial?.discard()
       })
     } finally {
-      begun?.close()
+      linkPartial?.close()
     }
   }
 
@@ -158,7 +162,7 @@ export class PartialFile {
   }
 
   /** Truncates the file, and continues writing at its new end. */
-  cut(size: number): void {
+  truncate(size: number): void {
     ftruncateSync(this.#openFd, size)
     this.#position = size
   }
@@ -229,9 +233,9 @@ export class PartialFile {
 
   #continue(unfinished: string): void {
     const { path, partialPath } = this
-    this.#isNew = findFile(unfinished)?.isFile() !== true || isCutCopy(unfinished, path)
+    this.#isNew = findFile(unfinished)?.isFile() !== true || isIncompleteCopy(unfinished, path)
     if (this.#isNew || unfinished !== partialPath) {
-      this.#renew()
+      this.#recreate()
       const from = this.#isNew ? path : unfinished
       try {
         if (findEntry(from) !== undefined) this.#becomeCopyOf(from)
@@ -248,10 +252,10 @@ export class PartialFile {
    * Replaces the partial file with a new, empty one. The old one is not emptied, because it may
    * have another hard link or another writer.
    */
-  #renew(): void {
+  #recreate(): void {
     if (findEntry(this.partialPath)?.isSymbolicLink() === true) unlinkSync(this.partialPath)
     this.discard()
-    this.#hold(this.partialPath, O_CREAT | O_EXCL)
+    this.#openAndLock(this.partialPath, O_CREAT | O_EXCL)
     this.#keepPermissions(OWNER_ONLY)
   }
 
@@ -266,7 +270,7 @@ export class PartialFile {
       this.#closeUnlessLocked()
       const earlier = this.#fd
       try {
-        this.#hold(copy, O_NOFOLLOW)
+        this.#openAndLock(copy, O_NOFOLLOW)
         syncDescriptor(copy, this.#openFd)
         renameSync(copy, this.partialPath)
       } finally {
@@ -278,7 +282,7 @@ export class PartialFile {
   }
 
   /** Opens and locks a file. Throws StorageIoError if another command has it. */
-  #hold(name: string, flags: number): void {
+  #openAndLock(name: string, flags: number): void {
     try {
       const mode = this.#replaced === undefined ? this.#readers?.fileMode : OWNER_ONLY
       this.#fd = openSync(name, O_RDWR | flags, mode ?? OWNER_ONLY)
@@ -323,7 +327,7 @@ export class PartialFile {
     this.#readers?.limit(this.#openFd)
   }
 
-  #orClose(work: () => void): this {
+  #closeOnError(work: () => void): this {
     try {
       work()
       return this
@@ -365,7 +369,7 @@ function readAt(fd: number, position: number, length: number): Buffer {
  * Whether the partial file is an incomplete copy of the complete one, which a killed run has left.
  * Continuing that copy would lose the records that have expired from the log since.
  */
-function isCutCopy(partial: string, path: string): boolean {
+function isIncompleteCopy(partial: string, path: string): boolean {
   return statSync(partial).size < (findFile(path)?.size ?? 0) && haveSameStart(partial, path)
 }
 
@@ -375,8 +379,8 @@ export function haveSameStart(a: string, b: string): boolean {
   const size = Math.min(statSync(a).size, statSync(b).size)
   const [first, second] = [openSync(a, 'r'), openSync(b, 'r')]
   try {
-    for (let position = 0; position < size; position += PIECE_BYTES) {
-      const length = Math.min(PIECE_BYTES, size - position)
+    for (let position = 0; position < size; position += CHUNK_BYTES) {
+      const length = Math.min(CHUNK_BYTES, size - position)
       if (!readAt(first, position, length).equals(readAt(second, position, length))) return false
     }
     return true

@@ -3,7 +3,7 @@ import { CompressionCodecs } from 'hyparquet/src/constants.js'
 import { markGeoColumns } from 'hyparquet/src/geoparquet.js'
 import { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js'
 import { asBuffer } from '../../base/bytes/views.ts'
-import { type Reader, readerOf, skipList, skipStruct } from './thrift.ts'
+import { type ThriftReader, readerOf, skipList, skipStruct } from './thrift.ts'
 
 /**
  * The decoded footer of a Parquet file, whose last bytes are:
@@ -82,7 +82,7 @@ export function readFooter(read: ReadBytes, size: number): Footer {
 
 type Struct = Readonly<Partial<Record<`field_${1 | 3 | 4 | 5 | 9 | 11}`, unknown>>>
 
-function readRowGroup(reader: Reader): RowGroup {
+function readRowGroup(reader: ThriftReader): RowGroup {
   const { field_1: columns, field_3: rows } = deserializeTCompactProtocol(reader) as Struct
   if (!(Number(rows) >= 0)) throw new Error('a row group does not count its rows')
   return { rowCount: Number(rows), chunks: (columns as Struct[]).map(chunkOf) }

@@ -8,7 +8,7 @@ import { readVarInt, readZigZag } from 'hyparquet/src/thrift.js'
  * Thrift: doc/specs/thrift-compact-protocol.md
  */
 
-export interface Reader {
+export interface ThriftReader {
   readonly view: DataView
   offset: number
 }
@@ -16,7 +16,7 @@ export interface Reader {
 const [TRUE, FALSE, BYTE, INT16, INT32, INT64, DOUBLE, BINARY, LIST] = [1, 2, 3, 4, 5, 6, 7, 8, 9]
 const STRUCT = 12
 
-export function readerOf(bytes: Uint8Array): Reader {
+export function readerOf(bytes: Uint8Array): ThriftReader {
   return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset: 0 }
 }
 
@@ -26,7 +26,7 @@ export function readerOf(bytes: Uint8Array): Reader {
  * @param takeList called with the field number of each list. It returns true if it has skipped the
  * list itself.
  */
-export function skipStruct(reader: Reader, takeList?: (field: number) => boolean): void {
+export function skipStruct(reader: ThriftReader, takeList?: (field: number) => boolean): void {
   for (let field = 0; ;) {
     const byte = reader.view.getUint8(reader.offset++)
     const type = byte & 0x0f
@@ -41,7 +41,7 @@ export function skipStruct(reader: Reader, takeList?: (field: number) => boolean
  *
  * @param onItem called with the position at which each item begins
  */
-export function skipList(reader: Reader, onItem?: (position: number) => void): void {
+export function skipList(reader: ThriftReader, onItem?: (position: number) => void): void {
   const byte = reader.view.getUint8(reader.offset++)
   const count = byte >> 4 === 15 ? readVarInt(reader) >>> 0 : byte >> 4
   for (let item = 0; item < count; item++) {
@@ -51,7 +51,7 @@ export function skipList(reader: Reader, onItem?: (position: number) => void): v
   }
 }
 
-function skipValue(reader: Reader, type: number): void {
+function skipValue(reader: ThriftReader, type: number): void {
   if (type === INT16 || type === INT32 || type === INT64) readVarInt(reader)
   else if (type === STRUCT) skipStruct(reader)
   else if (type === LIST) skipList(reader)
@@ -60,7 +60,7 @@ function skipValue(reader: Reader, type: number): void {
   else if (type !== TRUE && type !== FALSE) throw new Error('its metadata is damaged')
 }
 
-function skipBytes(reader: Reader, count: number): void {
+function skipBytes(reader: ThriftReader, count: number): void {
   reader.offset += count
   if (reader.offset > reader.view.byteLength) throw new RangeError('a field ends after its struct')
 }

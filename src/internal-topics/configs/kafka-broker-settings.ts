@@ -3,7 +3,7 @@
  * of them are secret and which can be changed on a running broker.
  */
 import { isSince } from '../metadata/releases.ts'
-import { atLevels } from './levels.ts'
+import { memoizeByLevel } from './levels.ts'
 import type { ConfigType } from './type.ts'
 
 /**
@@ -11,20 +11,20 @@ import type { ConfigType } from './type.ts'
  * (`cluster`), or only for one broker at a time (`node`). Kafka's documentation calls these update
  * modes read-only, cluster-wide and per-broker.
  */
-export type AlteredWhere = 'fixed' | 'cluster' | 'node'
+export type UpdateMode = 'fixed' | 'cluster' | 'node'
 
 export interface KafkaBrokerSetting {
   readonly type: ConfigType
   /** The default as Kafka prints it, or null if there is none. */
   readonly defaultValue: string | null
-  readonly altered: AlteredWhere
+  readonly altered: UpdateMode
 }
 
 type Row = readonly [
   name: string,
   type: ConfigType,
   defaultValue: string | null,
-  altered: AlteredWhere,
+  altered: UpdateMode,
 ]
 
 /**
@@ -414,7 +414,7 @@ export type KafkaBrokerSettings = ReadonlyMap<string, KafkaBrokerSetting>
  * Returns the broker settings, by name, of the Kafka release to which a level of metadata.version
  * belongs.
  */
-export const brokerSettingsAt = atLevels((level): KafkaBrokerSettings => {
+export const brokerSettingsAt = memoizeByLevel((level): KafkaBrokerSettings => {
   const later = Object.entries(LATER_ROWS).filter(([release]) => isSince(release, level))
   return settingsOf([...ROWS, ...later.flatMap(([, changed]) => changed)])
 })
@@ -444,10 +444,10 @@ const PER_LISTENER: ReadonlySet<string> = new Set([
  *
  * Kafka: DynamicBrokerConfig.ClusterLevelListenerConfigs
  */
-const OF_ALL_BROKERS: ReadonlySet<string> = new Set([
+const CLUSTER_LEVEL_LISTENER_SETTINGS: ReadonlySet<string> = new Set([
   ...['max.connections', 'max.connection.creation.rate', 'num.network.threads'],
 ])
-const LISTENER = /^listener\.name\.[^.]*\.(.*)$/s
+const LISTENER_PREFIX = /^listener\.name\.[^.]*\.(.*)$/s
 
 /**
  * Looks up a setting whose name may have the prefix `listener.name.NAME.`. A prefixed setting is
@@ -457,9 +457,9 @@ export function kafkaSetting(
   settings: KafkaBrokerSettings,
   name: string,
 ): KafkaBrokerSetting | undefined {
-  const own = settings.get(name)
-  const base = own ?? settings.get(baseName(name))
-  return own ?? (base && { ...base, altered: 'fixed' })
+  const exact = settings.get(name)
+  const base = exact ?? settings.get(baseName(name))
+  return exact ?? (base && { ...base, altered: 'fixed' })
 }
 
 /**
@@ -483,7 +483,7 @@ export function isSensitiveSetting(settings: KafkaBrokerSettings, name: string):
 }
 
 /** Returns a setting's name without the prefix of a listener. */
-export const baseName = (name: string): string => LISTENER.exec(name)?.[1] ?? name
+export const baseName = (name: string): string => LISTENER_PREFIX.exec(name)?.[1] ?? name
 
 /**
  * Returns Kafka's error message if some of these settings cannot be changed on a running broker, or
@@ -512,11 +512,13 @@ export function perBrokerFault(
   settings: KafkaBrokerSettings,
   names: Iterable<string>,
 ): string | undefined {
-  const own = [...names].filter((name) => {
+  const perBroker = [...names].filter((name) => {
     const base = baseName(name)
-    return base === name ? settings.get(name)?.altered === 'node' : !OF_ALL_BROKERS.has(base)
+    return base === name
+      ? settings.get(name)?.altered === 'node'
+      : !CLUSTER_LEVEL_LISTENER_SETTINGS.has(base)
   })
-  return own.length === 0
+  return perBroker.length === 0
     ? undefined
-    : `Cannot update these configs at default cluster level, broker id must be specified: Set(${own.join(', ')})`
+    : `Cannot update these configs at default cluster level, broker id must be specified: Set(${perBroker.join(', ')})`
 }

@@ -6,14 +6,14 @@ import { isSince } from '../metadata/releases.ts'
 import type { ConfigKey } from './type.ts'
 
 /** Wraps `make` so that its result is computed once for each level of metadata.version. */
-export function atLevels<Made>(make: (level: number) => Made): (level: number) => Made {
+export function memoizeByLevel<Made>(make: (level: number) => Made): (level: number) => Made {
   const made = new Map<number, Made>()
   return (level) => {
     const known = made.get(level)
     if (known !== undefined) return known
-    const now = make(level)
-    made.set(level, now)
-    return now
+    const result = make(level)
+    made.set(level, result)
+    return result
   }
 }
 
@@ -24,7 +24,7 @@ export function atLevels<Made>(make: (level: number) => Made): (level: number) =
 export function settingsAt<Key extends ConfigKey>(
   table: ReadonlyMap<string, Key>,
 ): (level: number) => ReadonlyMap<string, Key> {
-  return atLevels((level) => {
+  return memoizeByLevel((level) => {
     const known = [...table].filter(([, { since }]) => since === undefined || isSince(since, level))
     return new Map(
       known.map(([name, key]) => {

@@ -428,7 +428,7 @@ export const topicConfigsAt = settingsAt(TOPIC_CONFIGS)
  * Returns whether a setting is described to clients even if it is not set. That holds for all but
  * the setting for tests.
  */
-export const isShown = (name: string): boolean => name !== INTERNAL_SEGMENT_BYTES
+export const isDescribedWhenUnset = (name: string): boolean => name !== INTERNAL_SEGMENT_BYTES
 
 /**
  * Validates a topic's settings, and rejects unknown names and invalid values with Kafka's messages.
@@ -439,24 +439,24 @@ export const isShown = (name: string): boolean => name !== INTERNAL_SEGMENT_BYTE
  * @throws InvalidConfigError
  */
 export function checkTopicConfigs(
-  own: ReadonlyMap<string, string>,
+  overrides: ReadonlyMap<string, string>,
   defaults: ConfigProperties,
   level: number,
 ): void {
   const known = topicConfigsAt(level)
-  for (const name of own.keys()) {
+  for (const name of overrides.keys()) {
     if (!known.has(name)) {
       throw new InvalidConfigError(`Unknown topic config name: ${name}`)
     }
   }
   const values = new Map<string, ConfigValue>()
   for (const [name, key] of known) {
-    const text = own.get(name) ?? defaults[name] ?? key.defaultValue
+    const text = overrides.get(name) ?? defaults[name] ?? key.defaultValue
     if (text === null) continue
     // The broker's defaults are not checked again. They were checked at startup, by rules that
     // allow more for the sake of tests.
-    const isOwn = own.has(name)
-    const parsed = parseConfigValue(name, isOwn ? key : { ...key, check: undefined }, text)
+    const isOverride = overrides.has(name)
+    const parsed = parseConfigValue(name, isOverride ? key : { ...key, check: undefined }, text)
     if ('error' in parsed) throw new InvalidConfigError(parsed.error)
     values.set(name, parsed.value)
   }
@@ -473,5 +473,5 @@ export function checkTopicConfigs(
       'Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.',
     )
   }
-  parseLogConfig({ ...defaults, ...Object.fromEntries(own) })
+  parseLogConfig({ ...defaults, ...Object.fromEntries(overrides) })
 }

@@ -42,7 +42,7 @@ export interface ConfigKey {
 
 const INT_MAX = 0x7fffffffn
 const LONG_MAX = 0x7fffffffffffffffn
-const BLANKS = ' \t\n\v\f\r'
+const ASCII_WHITESPACE = ' \t\n\v\f\r'
 const INTEGER = /^[+-]?\d+$/
 const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
 
@@ -55,7 +55,7 @@ export function parseConfigValue(
   key: ConfigKey,
   text: string,
 ): { readonly value: ConfigValue } | { readonly error: string } {
-  const value = valueOf(key.type, withoutBlanks(text))
+  const value = valueOf(key.type, trimAsciiWhitespace(text))
   if (value === undefined) {
     const wanted =
       key.type === 'BOOLEAN'
@@ -71,10 +71,10 @@ export function parseConfigValue(
  * Trims ASCII whitespace. Java does not trim Unicode's other spaces, so Kafka would not start with
  * a number that has one.
  */
-export function withoutBlanks(text: string): string {
+export function trimAsciiWhitespace(text: string): string {
   let [start, end] = [0, text.length]
-  while (start < end && BLANKS.includes(text.charAt(start))) start++
-  while (start < end && BLANKS.includes(text.charAt(end - 1))) end--
+  while (start < end && ASCII_WHITESPACE.includes(text.charAt(start))) start++
+  while (start < end && ASCII_WHITESPACE.includes(text.charAt(end - 1))) end--
   return text.slice(start, end)
 }
 
@@ -89,7 +89,7 @@ function valueOf(type: ConfigType, text: string): ConfigValue | undefined {
     case 'PASSWORD':
       return text
     case 'LIST':
-      return text === '' ? [] : text.split(',').map(withoutBlanks)
+      return text === '' ? [] : text.split(',').map(trimAsciiWhitespace)
     case 'DOUBLE':
       return DOUBLE.test(text) ? Number(text) : undefined
     case 'SHORT':
@@ -119,9 +119,9 @@ function printDouble(value: number): string {
   return Number.isInteger(value) ? `${value}.0` : String(value)
 }
 
-function refused(name: string, value: ConfigValue, why: string): string {
-  const shown = typeof value === 'object' ? `[${value.join(', ')}]` : printConfigValue(value)
-  return `Invalid value ${shown} for configuration ${name}: ${why}`
+function invalidValueMessage(name: string, value: ConfigValue, why: string): string {
+  const valueText = typeof value === 'object' ? `[${value.join(', ')}]` : printConfigValue(value)
+  return `Invalid value ${valueText} for configuration ${name}: ${why}`
 }
 
 function isBelow(value: ConfigValue, limit: number): boolean {
@@ -134,13 +134,17 @@ function isAbove(value: ConfigValue, limit: number): boolean {
 
 export function atLeast(min: number): ConfigCheck {
   return (value, name) =>
-    isBelow(value, min) ? refused(name, value, `Value must be at least ${min}`) : undefined
+    isBelow(value, min)
+      ? invalidValueMessage(name, value, `Value must be at least ${min}`)
+      : undefined
 }
 
 export function between(min: number, max: number): ConfigCheck {
   return (value, name) =>
     atLeast(min)(value, name) ??
-    (isAbove(value, max) ? refused(name, value, `Value must be no more than ${max}`) : undefined)
+    (isAbove(value, max)
+      ? invalidValueMessage(name, value, `Value must be no more than ${max}`)
+      : undefined)
 }
 
 /**
@@ -151,7 +155,11 @@ export function levelOrDefault(min: number, max: number, defaultValue: number): 
   return (value, name) =>
     value === BigInt(defaultValue) || !(isBelow(value, min) || isAbove(value, max))
       ? undefined
-      : refused(name, value, `Value must be between ${min} and ${max} or equal to ${defaultValue}`)
+      : invalidValueMessage(
+          name,
+          value,
+          `Value must be between ${min} and ${max} or equal to ${defaultValue}`,
+        )
 }
 
 /** Accepts one of `choices`, or a list that has only such words. */
@@ -161,7 +169,7 @@ export function oneOf(...choices: readonly string[]): ConfigCheck {
     const wrong = words.find((word) => !choices.includes(word))
     return wrong === undefined
       ? undefined
-      : refused(name, wrong, `String must be one of: ${choices.join(', ')}`)
+      : invalidValueMessage(name, wrong, `String must be one of: ${choices.join(', ')}`)
   }
 }
 
@@ -175,7 +183,7 @@ export function throttledReplicas(value: ConfigValue, name: string): string | un
   const isValid = words.join() === '*' || words.every((word) => /^\d+:\d+$/.test(word))
   return isValid
     ? undefined
-    : refused(
+    : invalidValueMessage(
         name,
         value,
         `${name} must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...`,

@@ -32,7 +32,7 @@ const FIRST_VERSION_WITH_EPOCH = 3
  */
 const MAX_KEYS = 50_000
 
-export interface KnownCommit {
+export interface CachedCommit {
   readonly type: 'OffsetCommit'
   readonly key: OffsetKey
   readonly value: Mutable<OffsetCommitValue>
@@ -46,15 +46,15 @@ export interface KnownCommit {
  * The last decoded commit of each key. A consumer's next commit nearly always differs from it only
  * in the offset and the timestamp, and comparing the other bytes is much faster than decoding them.
  */
-export class KnownCommits {
+export class CommitCache {
   #keys = new ByteStrings()
-  #commits: (KnownCommit | undefined)[] = []
+  #commits: (CachedCommit | undefined)[] = []
 
   /** The record at a cursor, if it repeats a known commit. Its value changes when that key is found again. */
   find(
     source: Buffer,
     { keyStart, keyLength, valueStart, valueLength }: RecordCursor,
-  ): KnownCommit | undefined {
+  ): CachedCommit | undefined {
     const known = this.#commits[this.#keys.find(source, keyStart, keyStart + keyLength)]
     if (known?.bytes.length !== valueLength) return undefined
     const { bytes, timestampPosition, value } = known

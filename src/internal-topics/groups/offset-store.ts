@@ -37,14 +37,14 @@ class StoredOffset implements CommittedOffset {
    * @param previous the offset that was stored last. Equal fields share its values, because each
    * record that is decoded from a log has copies of its own.
    */
-  constructor(value: CommittedOffset, before = value) {
-    this.#offset = smallest(value.offset)
-    this.#recordOffset = smallest(value.recordOffset)
+  constructor(value: CommittedOffset, previous = value) {
+    this.#offset = compactInt64(value.offset)
+    this.#recordOffset = compactInt64(value.recordOffset)
     this.leaderEpoch = value.leaderEpoch
     this.metadata = value.metadata
-    this.commitTimestamp = shared(value.commitTimestamp, before.commitTimestamp)
-    this.expireTimestamp = shared(value.expireTimestamp, before.expireTimestamp)
-    this.topicId = shared(value.topicId, before.topicId)
+    this.commitTimestamp = shared(value.commitTimestamp, previous.commitTimestamp)
+    this.expireTimestamp = shared(value.expireTimestamp, previous.expireTimestamp)
+    this.topicId = shared(value.topicId, previous.topicId)
   }
 
   get offset(): bigint {
@@ -62,7 +62,7 @@ function shared<Value>(value: Value, known: Value): Value {
 }
 
 /** Converts a bigint to a number, which takes less memory, unless that would lose digits. */
-function smallest(value: bigint): number | bigint {
+function compactInt64(value: bigint): number | bigint {
   const number = int64ToNumber(value)
   return Number.isSafeInteger(number) ? number : value
 }
@@ -99,7 +99,7 @@ const NO_OFFSETS: GroupOffsets = new Map()
 const recentNames = new Map<string, string>()
 const MAX_RECENT_NAMES = 20_000
 
-function sharedName(topic: string): string {
+function internTopicName(topic: string): string {
   if (topic.length > MAX_TOPIC_NAME_LENGTH) return topic
   const known = recentNames.get(topic)
   if (known !== undefined) return known
@@ -131,7 +131,7 @@ class OffsetMap<Value extends object> {
     let partitions = topics.get(topic)
     if (partitions === undefined) {
       partitions = new ChurnedMap<number, Value>()
-      topics.set(sharedName(topic), partitions)
+      topics.set(internTopicName(topic), partitions)
     }
     partitions.set(partition, value)
     this.#partitionBits |= partition
@@ -167,16 +167,16 @@ class PendingOffsets extends OffsetMap<CommittedOffset> {
 }
 
 /** The transactions that have written the same key, if there are several. */
-class SharedOffset extends Set<PendingOffsets> {
+class OverlappingTransactions extends Set<PendingOffsets> {
   /** The store's `#lazyEndCount` when this set was last searched for ended transactions. */
-  endings = -1
+  searchedAtEndCount = -1
 }
 
 /**
  * The number of offsets that are settled in one step. A transaction that has written more is
  * settled lazily after its end.
  */
-const SETTLED_AT_ONCE = 200
+const OFFSETS_PER_STEP = 200
 /** The count at which {@link OffsetStore.roughCountOf} stops counting. */
 export const MANY_OFFSETS = 5000
 
@@ -196,11 +196,11 @@ export class OffsetStore {
   /** The transactions that have ended and still have unsettled offsets, with their outcomes. */
   readonly #ended = new Map<PendingOffsets, 'COMMIT' | 'ABORT'>()
   /** The open or unsettled transactions that have written each key. There is usually only one. */
-  readonly #transactions = new OffsetMap<PendingOffsets | SharedOffset>()
+  readonly #transactions = new OffsetMap<PendingOffsets | OverlappingTransactions>()
   /** The offset that was stored last, with which the next one shares equal fields. */
   #last: CommittedOffset | undefined
   /** The number of transactions that have ended without being settled at once. */
-  #endings = 0
+  #lazyEndCount = 0
   #metadataChars = 0
   #size = 0
   #overlaps = 0
@@ -254,7 +254,7 @@ export class OffsetStore {
   }
 
   commit(key: OffsetKey, value: CommittedOffset): void {
-    this.#count(value, this.get(key))
+    this.#updateTotals(value, this.get(key))
     this.#committed.set(key, this.#stored(value))
   }
 
@@ -263,7 +263,7 @@ export class OffsetStore {
   }
 
   /** Updates `size` and `metadataChars` for an offset that is added, removed or replaced. */
-  #count(added: CommittedOffset | undefined, removed: CommittedOffset | undefined): void {
+  #updateTotals(added: CommittedOffset | undefined, removed: CommittedOffset | undefined): void {
     this.#size += Number(added !== undefined) - Number(removed !== undefined)
     this.#metadataChars += (added?.metadata.length ?? 0) - (removed?.metadata.length ?? 0)
   }
@@ -280,7 +280,7 @@ export class OffsetStore {
     // The key is settled first, so that ended transactions do not pile up on it.
     this.#settleKey(key)
     const before = offsets.get(key)
-    this.#count(value, before)
+    this.#updateTotals(value, before)
     offsets.set(key, this.#stored(value))
     offsets.writtenCount++
     const others = this.#transactions.get(key) ?? offsets
@@ -289,7 +289,7 @@ export class OffsetStore {
     else
       this.#transactions.set(
         key,
-        others === offsets ? offsets : new SharedOffset([others, offsets]),
+        others === offsets ? offsets : new OverlappingTransactions([others, offsets]),
       )
   }
 
@@ -310,8 +310,8 @@ export class OffsetStore {
     this.#pending.delete(owner)
     if (offsets === undefined || offsets.groups.size === 0) return false
     this.#ended.set(offsets, outcome)
-    if (offsets.writtenCount > SETTLED_AT_ONCE) {
-      this.#endings++
+    if (offsets.writtenCount > OFFSETS_PER_STEP) {
+      this.#lazyEndCount++
       return true
     }
     for (const group of offsets.groups.keys()) {
@@ -331,7 +331,7 @@ export class OffsetStore {
     for (const group of offsets.groups.keys()) {
       for (const key of offsets.keysOf(group)) {
         this.#settleOne(offsets, key)
-        if (++count >= SETTLED_AT_ONCE) return true
+        if (++count >= OFFSETS_PER_STEP) return true
       }
     }
     return true
@@ -346,7 +346,7 @@ export class OffsetStore {
     for (const offsets of this.#ended.keys()) {
       for (const key of offsets.keysOf(group)) {
         this.#settleOne(offsets, key)
-        if (++count % SETTLED_AT_ONCE === 0) yield
+        if (++count % OFFSETS_PER_STEP === 0) yield
       }
     }
   }
@@ -360,11 +360,11 @@ export class OffsetStore {
   #settleKey(key: OffsetKey): void {
     if (this.#ended.size === 0) return
     const open = this.#transactions.get(key)
-    if (open instanceof SharedOffset) {
+    if (open instanceof OverlappingTransactions) {
       // The set is searched only if a transaction has ended since the last search. It may have
       // thousands of transactions, and one request may name the key as many times.
-      if (open.endings === this.#endings) return
-      open.endings = this.#endings
+      if (open.searchedAtEndCount === this.#lazyEndCount) return
+      open.searchedAtEndCount = this.#lazyEndCount
     }
     for (const offsets of this.#transactionsOver(key)) {
       if (this.#ended.has(offsets)) this.#settleOne(offsets, key)
@@ -387,9 +387,10 @@ export class OffsetStore {
       this.#overlaps--
     } else this.#transactions.delete(key)
     const before = this.#committed.get(key)
-    const counts = isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
-    if (counts) this.#committed.set(key, value)
-    this.#count(undefined, counts ? before : value)
+    const takesEffect =
+      isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
+    if (takesEffect) this.#committed.set(key, value)
+    this.#updateTotals(undefined, takesEffect ? before : value)
   }
 
   #transactionsOver(key: OffsetKey): Iterable<PendingOffsets> {
@@ -400,10 +401,10 @@ export class OffsetStore {
 
   /** Applies a tombstone, which removes the key's pending offsets as well as its committed one. */
   remove(key: OffsetKey): void {
-    this.#count(undefined, this.get(key))
+    this.#updateTotals(undefined, this.get(key))
     this.#committed.delete(key)
     for (const offsets of this.#transactionsOver(key)) {
-      this.#count(undefined, offsets.get(key))
+      this.#updateTotals(undefined, offsets.get(key))
       offsets.delete(key)
     }
     const open = this.#transactions.get(key)
@@ -438,7 +439,7 @@ export class OffsetStore {
 
   #drop({ groups }: OffsetMap<CommittedOffset>, group: string): void {
     for (const partitions of groups.get(group)?.values() ?? []) {
-      for (const value of partitions.values()) this.#count(undefined, value)
+      for (const value of partitions.values()) this.#updateTotals(undefined, value)
     }
     groups.delete(group)
   }
@@ -472,20 +473,20 @@ export class OffsetStore {
    * be in the result twice.
    * @param maxKeys the number of keys at which it stops
    */
-  *keysInSteps(group: string, most = Infinity): Generator<undefined, OffsetKey[], void> {
+  *keysInSteps(group: string, maxKeys = Infinity): Generator<undefined, OffsetKey[], void> {
     const pending: OffsetKey[] = []
     const committed: OffsetKey[] = []
     let count = 0
     // Pending keys come first, because they may become committed between two steps.
     for (const key of this.#transactions.keysOf(group)) {
-      if (pending.length >= most) break
+      if (pending.length >= maxKeys) break
       if (this.get(key) === undefined && this.isPending(key)) pending.push(key)
-      if (++count % SETTLED_AT_ONCE === 0) yield
+      if (++count % OFFSETS_PER_STEP === 0) yield
     }
     for (const key of this.#committed.keysOf(group)) {
-      if (pending.length + committed.length >= most) break
+      if (pending.length + committed.length >= maxKeys) break
       committed.push(key)
-      if (++count % SETTLED_AT_ONCE === 0) yield
+      if (++count % OFFSETS_PER_STEP === 0) yield
     }
     return committed.concat(pending)
   }

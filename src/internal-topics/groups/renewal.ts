@@ -20,7 +20,7 @@ export const GROUP_VERSION = 3
  *
  * Kafka: ClassicGroup.offsetExpirationCondition
  */
-export function emptiedRecord(
+export function emptySinceRecord(
   replay: GroupReplay,
   group: string,
   now: bigint,
@@ -45,7 +45,7 @@ export function* renewalRecords(
   const { offsets } = replay
   for (const { groupId } of replay.groups()) {
     const keys = [...offsets.keysOf(groupId)]
-    const emptied = keys.length === 0 ? undefined : emptiedRecord(replay, groupId, now)
+    const emptied = keys.length === 0 ? undefined : emptySinceRecord(replay, groupId, now)
     if (emptied !== undefined) yield emptied
     for (const key of keys) {
       const committed = offsets.get(key)

@@ -12,7 +12,7 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { RecordCursor } from '../../records/record.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { naturalOrder } from '../../base/text/natural-order.ts'
-import { type KnownCommit, KnownCommits } from './known-commits.ts'
+import { type CachedCommit, CommitCache } from './known-commits.ts'
 import { type CommittedOffset, OffsetStore } from './offset-store.ts'
 
 export type GroupType = 'Classic' | 'Consumer' | 'Share' | 'Streams'
@@ -95,12 +95,12 @@ export class GroupReplay {
    * replaces the earlier one, so only the last is applied. Their order among tombstones and
    * transactions matters, and those go through that getter, which applies them first.
    */
-  readonly #deferred: KnownCommit[] = []
+  readonly #deferred: CachedCommit[] = []
   readonly #classic = new Map<string, GroupMetadataValue>()
   readonly #modern = new Map<string, ModernGroup>()
   /** The groups that occur in the key of an offset commit. */
-  readonly #named = new Set<string>()
-  readonly #known = new KnownCommits()
+  readonly #groupsWithCommits = new Set<string>()
+  readonly #commitCache = new CommitCache()
   readonly #cursor = new RecordCursor(NO_BYTES, 0, {})
   /**
    * The number of records that could not be decoded. They are skipped, as a coordinator skips them.
@@ -138,7 +138,7 @@ export class GroupReplay {
       // A transactional commit that is found would overwrite the value of a deferred one.
       if (transaction !== undefined) this.#applyDeferred()
       while (cursor.next()) {
-        const known = this.#known.find(source, cursor)
+        const known = this.#commitCache.find(source, cursor)
         const offset =
           cursor.offsetDelta === 0 ? baseOffset : baseOffset + BigInt(cursor.offsetDelta)
         if (known !== undefined && transaction === undefined) {
@@ -171,7 +171,7 @@ export class GroupReplay {
     this.#applyDeferred()
     const ids = new Set([...this.#classic.keys(), ...this.#modern.keys()])
     // A group that has only committed offsets has no group record.
-    for (const id of this.#named) if (this.offsets.ofGroup(id).size > 0) ids.add(id)
+    for (const id of this.#groupsWithCommits) if (this.offsets.ofGroup(id).size > 0) ids.add(id)
     return [...ids].sort(naturalOrder).map((groupId) => {
       const modern = this.#modern.get(groupId)
       return modern === undefined
@@ -191,7 +191,7 @@ export class GroupReplay {
       // The value is copied, because the members of a classic group keep slices of it.
       const record = readGroupRecord({ key, value: value && Buffer.from(value) })
       if (record?.type === 'OffsetCommit' && record.value !== null && value !== null) {
-        this.#known.add(key, value, record.key, record.value)
+        this.#commitCache.add(key, value, record.key, record.value)
       }
       return record
     } catch (error) {
@@ -210,7 +210,7 @@ export class GroupReplay {
       case 'LegacyOffsetCommit':
       case 'OffsetCommit': {
         const { key, value } = record
-        this.#named.add(key.group)
+        this.#groupsWithCommits.add(key.group)
         if (value === null) {
           this.offsets.remove(key)
           return
@@ -279,9 +279,9 @@ export class GroupReplay {
         return
       }
       case 'StreamsGroupTopology': {
-        const parts = record.value?.subtopologies ?? []
+        const subtopologies = record.value?.subtopologies ?? []
         this.#modernOf(record.key.groupId, 'Streams').sources = new Map(
-          parts.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
+          subtopologies.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
             subtopologyId,
             [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)],
           ]),
@@ -376,7 +376,7 @@ function modernGroup(groupId: string, group: ModernGroup): ReplayedGroup {
     stateTimestamp: -1n,
     members: members.map(([memberId, member]) => {
       const { groupInstanceId, clientId, clientHost } = member
-      const assigned = [...member.assigned, ...readByTasks(member.tasks, group.sources)]
+      const assigned = [...member.assigned, ...partitionsOfTasks(member.tasks, group.sources)]
       return { memberId, groupInstanceId, clientId, clientHost, assigned }
     }),
   }
@@ -386,7 +386,7 @@ function modernGroup(groupId: string, group: ModernGroup): ReplayedGroup {
  * Returns the partitions that streams tasks read: their partition numbers in each source topic of
  * their subtopology.
  */
-function readByTasks(
+function partitionsOfTasks(
   tasks: readonly Task[],
   sources: ModernGroup['sources'],
 ): AssignedPartitions[] {

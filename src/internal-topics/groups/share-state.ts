@@ -64,16 +64,16 @@ export class ShareStateReplay {
     let states = this.#groups.get(groupId)
     if (states === undefined)
       this.#groups.set(groupId, (states = new Map<string, SharePartitionState>()))
-    const place = `${topicId}/${partition}`
+    const partitionKey = `${topicId}/${partition}`
     if (value === undefined) {
-      states.delete(place)
+      states.delete(partitionKey)
       return
     }
     // Only a snapshot has a `stateEpoch`, and it replaces the state. In an update, −1 means
     // unchanged.
-    const before = 'stateEpoch' in value ? undefined : states.get(place)
+    const before = 'stateEpoch' in value ? undefined : states.get(partitionKey)
     const { startOffset, leaderEpoch, deliveryCompleteCount } = value
-    states.set(place, {
+    states.set(partitionKey, {
       topicId,
       partition,
       startOffset: startOffset === -1n ? (before?.startOffset ?? -1n) : startOffset,

@@ -115,8 +115,11 @@ export class AccessControlList {
     this.#revision++
     const key = keyOfEntry(entry)
     const holder = holderOf(entry.principal, this.#countHost(entry, 1))
-    const own = this.#byHolder.get(holder) ?? new ChurnedMap<string, Set<typeof entry>>()
-    this.#byHolder.set(holder, own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)))
+    const holderEntries = this.#byHolder.get(holder) ?? new ChurnedMap<string, Set<typeof entry>>()
+    this.#byHolder.set(
+      holder,
+      holderEntries.set(key, (holderEntries.get(key) ?? new Set<typeof entry>()).add(entry)),
+    )
     count(this.#counts, key, 1)
     if (!isPrefix(entry)) return
     const hash = hashOf(entry.resourceName)
@@ -134,10 +137,10 @@ export class AccessControlList {
     this.#revision++
     const key = keyOfEntry(entry)
     const holder = holderOf(entry.principal, this.#countHost(entry, -1))
-    const own = this.#byHolder.get(holder)
-    own?.get(key)?.delete(entry)
-    if (own?.get(key)?.size === 0) own.delete(key)
-    if (own?.size === 0) this.#byHolder.delete(holder)
+    const holderEntries = this.#byHolder.get(holder)
+    holderEntries?.get(key)?.delete(entry)
+    if (holderEntries?.get(key)?.size === 0) holderEntries.delete(key)
+    if (holderEntries?.size === 0) this.#byHolder.delete(holder)
     count(this.#counts, key, -1)
     if (!isPrefix(entry) || this.#counts.has(key)) return
     const hash = hashOf(entry.resourceName)
@@ -180,16 +183,16 @@ export class AccessControlList {
   ): boolean | undefined {
     // Prefixes are compared last, because comparing long names costs most and a thousand prefixes
     // may match.
-    const fits = (entry: AccessControlEntryRecord | undefined): boolean =>
+    const matchesName = (entry: AccessControlEntryRecord | undefined): boolean =>
       entry === undefined || !isPrefix(entry) || begins(name, entry.resourceName)
     const candidates = this.#candidates(RESOURCES[resource], name)
-    if (!candidates.some(({ prefixed }) => fits(prefixed))) return undefined
+    if (!candidates.some(({ prefixed }) => matchesName(prefixed))) return undefined
     let isAllowed = false
-    for (const own of this.#listsOf(requester)) {
+    for (const holderEntries of this.#listsOf(requester)) {
       for (const { key } of candidates) {
-        for (const entry of own.get(key) ?? []) {
+        for (const entry of holderEntries.get(key) ?? []) {
           const isDenial = entry.permissionType === DENY
-          if ((isAllowed && !isDenial) || !covers(entry, operation) || !fits(entry)) continue
+          if ((isAllowed && !isDenial) || !covers(entry, operation) || !matchesName(entry)) continue
           if (isDenial) return false
           isAllowed = true
         }
@@ -237,25 +240,25 @@ export class AccessControlList {
    * Kafka: server/authorizer/Authorizer.java, authorizeByResourceType
    */
   *allowsAny(requester: Requester, operation: Operation, resource: Resource): Steps<boolean> {
-    let looked = 0
+    let workInStep = 0
     const lists = this.#listsOf(requester)
     const isRelevant = (entry: AccessControlEntryRecord): boolean =>
       entry.resourceType === RESOURCES[resource] &&
       (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all)
     const hasDenial = (key: string): boolean =>
-      lists.some((own) =>
-        [...(own.get(key) ?? [])].some(
+      lists.some((holderEntries) =>
+        [...(holderEntries.get(key) ?? [])].some(
           (entry) => entry.permissionType === DENY && isRelevant(entry),
         ),
       )
     if (hasDenial(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
-    for (const [own, allowed] of entriesIn(lists)) {
+    for (const [holderEntries, allowed] of entriesIn(lists)) {
       const { permissionType, resourceType, resourceName: name } = allowed
-      if ((looked += 1 + Math.floor(name.length / CHARS_AN_ENTRY)) >= ENTRIES_PER_STEP) {
-        looked = 0
+      if ((workInStep += 1 + Math.floor(name.length / CHARS_PER_ENTRY)) >= ENTRIES_PER_STEP) {
+        workInStep = 0
         yield
       }
-      if (permissionType === DENY || !isRelevant(allowed) || hasDenial(own)) continue
+      if (permissionType === DENY || !isRelevant(allowed) || hasDenial(holderEntries)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
       const isDenied = this.#candidates(resourceType, name).some(
         ({ key, prefixed }) => hasDenial(key) && begins(name, prefixed?.resourceName),
@@ -268,7 +271,7 @@ export class AccessControlList {
 
 const ENTRIES_PER_STEP = 2000
 /** The number of characters of a name that take as long to process as one entry. */
-const CHARS_AN_ENTRY = 16
+const CHARS_PER_ENTRY = 16
 
 function begins(name: string, prefix: string | undefined): boolean {
   return prefix !== undefined && name.slice(0, prefix.length) === prefix
@@ -335,9 +338,9 @@ function hashOf(name: string): number {
 
 /** Returns whether an entry applies to an operation, directly or by implication. */
 function covers(
-  { operation: own, permissionType }: AccessControlEntryRecord,
+  { operation: entryOperation, permissionType }: AccessControlEntryRecord,
   asked: Operation,
 ): boolean {
-  if (own === OPERATIONS.all || own === OPERATIONS[asked]) return true
-  return permissionType !== DENY && IMPLYING[asked]?.includes(own) === true
+  if (entryOperation === OPERATIONS.all || entryOperation === OPERATIONS[asked]) return true
+  return permissionType !== DENY && IMPLYING[asked]?.includes(entryOperation) === true
 }

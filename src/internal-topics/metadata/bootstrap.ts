@@ -30,18 +30,18 @@ export function bootstrapAt(level: number): Bootstrap {
 /** Writes `bootstrap.checkpoint` as `kafka-storage format` up to 4.3 does, unless it exists. */
 export function writeBootstrap(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   bootstrap: Bootstrap,
   nowMs: bigint,
 ): void {
-  const path = join(root, BOOTSTRAP_NAME)
+  const path = join(logDir, BOOTSTRAP_NAME)
   if (fs.exists(path)) return
   replaceFile(fs, path, snapshotBytes({ epoch: 0, timestamp: nowMs }, bootstrap.values))
 }
 
 /** Reads a log directory's `bootstrap.checkpoint`. Returns undefined if the file does not exist. */
-export function readBootstrap(fs: FileSystem, root: string): Bootstrap | undefined {
-  const path = join(root, BOOTSTRAP_NAME)
+export function readBootstrap(fs: FileSystem, logDir: string): Bootstrap | undefined {
+  const path = join(logDir, BOOTSTRAP_NAME)
   if (!fs.exists(path)) return undefined
   const values: Buffer[] = []
   const end = walkMetadataFile(fs, path, 0n, (batch) => {

@@ -4,7 +4,7 @@ import { type FileSystem, LOG_SUFFIX, offsetOfFileName, searchBudget } from '../
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { walkMetadataFile } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
-import { METADATA_FOLDER } from './log.ts'
+import { METADATA_DIR_NAME } from './log.ts'
 import { MetadataReplay } from './replay.ts'
 import { snapshotsIn } from './snapshot-files.ts'
 import type { MetadataState } from './state.ts'
@@ -16,8 +16,8 @@ import type { MetadataState } from './state.ts'
  *
  * Returns undefined if the log directory has no metadata log.
  */
-export function readDamagedMetadata(fs: FileSystem, root: string): MetadataState | undefined {
-  const dir = join(root, METADATA_FOLDER)
+export function readDamagedMetadata(fs: FileSystem, logDir: string): MetadataState | undefined {
+  const dir = join(logDir, METADATA_DIR_NAME)
   if (fs.stat(dir)?.isDirectory !== true) return undefined
   const { replay, from } = newestWholeSnapshot(fs, dir) ?? {
     replay: new MetadataReplay({ skipsUnusable: true }),

@@ -49,7 +49,7 @@ export interface MetadataFileEnd {
  * Returns whether a snapshot covers all the records that the damage has destroyed.
  * @param offset the snapshot's end offset, exclusive
  */
-export function isHeldBySnapshot({ endOffset, next }: MetadataFileEnd, offset: bigint): boolean {
+export function isCoveredBySnapshot({ endOffset, next }: MetadataFileEnd, offset: bigint): boolean {
   return endOffset < offset && (next === undefined || next.offset <= offset)
 }
 
@@ -107,10 +107,15 @@ export function* walkMetadataFileInSteps(
       const { position } = scanner
       let batch: Batch | undefined
       try {
-        batch = soundBatch(scanner, endOffset, gapsBelow)
+        batch = nextValidBatch(scanner, endOffset, gapsBelow)
       } catch (error) {
         if (!isAbsenceOrDamage(error)) throw error
-        return { endOffset, position, fault: error, ...judged(file, position, endOffset, budget) }
+        return {
+          endOffset,
+          position,
+          fault: error,
+          ...classifyFault(file, position, endOffset, budget),
+        }
       }
       if (batch === undefined) {
         if (position === scanner.end) {
@@ -120,7 +125,7 @@ export function* walkMetadataFileInSteps(
           `the file ends inside a batch, of which only ${scanner.end - position} bytes are present`,
           { file: path, position, offset: endOffset },
         )
-        return { endOffset, position, fault, ...judged(file, position, endOffset, budget) }
+        return { endOffset, position, fault, ...classifyFault(file, position, endOffset, budget) }
       }
       yield* visit(batch)
       endOffset = batch.lastOffset + 1n
@@ -132,7 +137,7 @@ export function* walkMetadataFileInSteps(
 }
 
 /** Reads and validates the next batch. Returns undefined if no whole batch is left. */
-function soundBatch(
+function nextValidBatch(
   scanner: BatchScanner,
   endOffset: bigint,
   gapsBelow: bigint,
@@ -154,7 +159,7 @@ function soundBatch(
 export function checkedBatch(
   header: Batch,
   expectedOffset: bigint,
-  whole: () => Batch = () => header,
+  readWhole: () => Batch = () => header,
 ): Batch {
   const fail = (message: string): CorruptBatchError => new CorruptBatchError(message, header.place)
   if (header.magic !== MAGIC_VALUE_V2)
@@ -165,7 +170,7 @@ export function checkedBatch(
   if (header.baseOffset !== expectedOffset) {
     throw fail(`a batch begins at offset ${header.baseOffset} instead of ${expectedOffset}`)
   }
-  const batch = whole()
+  const batch = readWhole()
   batch.ensureValid()
   if (batch.lastOffset < batch.baseOffset) {
     throw fail(`a batch at offset ${batch.baseOffset} ends at offset ${batch.lastOffset}`)
@@ -177,7 +182,7 @@ export function checkedBatch(
  * Decides whether a fault is damage, by searching the rest of the file for a batch with a right
  * checksum and a later offset.
  */
-function judged(
+function classifyFault(
   file: OpenFile,
   position: number,
   endOffset: bigint,

@@ -92,7 +92,7 @@ function beginsWith(batch: Batch, type: 'SNAPSHOT_HEADER' | 'SNAPSHOT_FOOTER'): 
 }
 
 /** The header fields of a metadata batch that is to be written. */
-export interface BatchPlace {
+export interface MetadataBatchHeader {
   readonly baseOffset: bigint
   readonly epoch: number
   /** The timestamp of all its records, in milliseconds since 1970. */
@@ -100,7 +100,7 @@ export interface BatchPlace {
 }
 
 function controlBatch(
-  place: BatchPlace,
+  place: MetadataBatchHeader,
   records: readonly (readonly [type: number, value: Buffer])[],
 ): Buffer {
   const keyed = records.map(([type, value]) => {
@@ -112,7 +112,7 @@ function controlBatch(
 }
 
 /** Encodes a batch of metadata records, as KRaft's accumulator does. */
-export function metadataBatch(place: BatchPlace, values: readonly Buffer[]): Buffer {
+export function metadataBatch(place: MetadataBatchHeader, values: readonly Buffer[]): Buffer {
   return batchOf(
     place,
     values.map((value) => ({ key: null, value })),
@@ -121,7 +121,7 @@ export function metadataBatch(place: BatchPlace, values: readonly Buffer[]): Buf
 }
 
 function batchOf(
-  { baseOffset, epoch, timestamp }: BatchPlace,
+  { baseOffset, epoch, timestamp }: MetadataBatchHeader,
   records: readonly { readonly key: Buffer | null; readonly value: Buffer }[],
   isControl: boolean,
 ): Buffer {
@@ -133,7 +133,7 @@ function batchOf(
 }
 
 /** Encodes the batch with which the only voter of a quorum begins its epoch. */
-export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
+export function leaderChangeBatch(place: MetadataBatchHeader, leaderId: number): Buffer {
   const voters = [{ voterId: leaderId, voterDirectoryId: ZERO_UUID }]
   const message: LeaderChangeMessage = { version: 0, leaderId, voters, grantingVoters: voters }
   const writer = new ProtocolWriter()
@@ -143,7 +143,7 @@ export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
 
 /** Encodes the batch that makes one node the only voter of a dynamic quorum. */
 export function onlyVoterBatch(
-  place: BatchPlace,
+  place: MetadataBatchHeader,
   voter: Omit<Voter, 'kRaftVersionFeature'>,
 ): Buffer {
   const kRaftVersionFeature = { minSupportedVersion: 0, maxSupportedVersion: 1 }
@@ -171,7 +171,7 @@ export interface SnapshotStart {
  * Kafka: snapshot/RecordsSnapshotWriter.java
  */
 export function* snapshotBatches(
-  place: Omit<BatchPlace, 'baseOffset'>,
+  place: Omit<MetadataBatchHeader, 'baseOffset'>,
   groups: Iterable<readonly Buffer[]>,
   { lastTimestamp = 0n, quorum }: SnapshotStart = {},
 ): Generator<Buffer, void, void> {
@@ -199,7 +199,7 @@ export function* snapshotBatches(
 
 /** Encodes a whole snapshot whose records fit into one batch. */
 export function snapshotBytes(
-  place: Omit<BatchPlace, 'baseOffset'>,
+  place: Omit<MetadataBatchHeader, 'baseOffset'>,
   values: readonly Buffer[],
 ): Buffer {
   return Buffer.concat([...snapshotBatches(place, [values])])

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { CorruptBatchError, CorruptSnapshotError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import {
-  damageOf,
+  readFailureOf,
   type FileSystem,
   logFileName,
   osErrorCode,
@@ -16,7 +16,7 @@ import {
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { MetadataImage } from './image.ts'
 import type { Batch } from '../../records/batch.ts'
-import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
+import { isCoveredBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
 import { isSnapshotFooter, type SnapshotStart } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { MetadataReplay, unusableRecord } from './replay.ts'
@@ -26,7 +26,7 @@ import { type SnapshotFile, snapshotsIn } from './snapshot-files.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The name of the metadata log's directory inside a log directory. */
-export const METADATA_FOLDER = '__cluster_metadata-0'
+export const METADATA_DIR_NAME = '__cluster_metadata-0'
 /** Formatting for KRaft writes this file into each log directory. */
 export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 export const METADATA_TOPIC = '__cluster_metadata'
@@ -38,8 +38,8 @@ export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
  * The largest first segment without a valid batch that still counts as the torn start of a new log.
  * A log's first batch has 91 bytes, and is made durable before the second is written.
  */
-const MAX_PER_TORN_START = 1024
-const HINT =
+const MAX_TORN_START_BYTES = 1024
+const DAMAGE_HINT =
   'restore the directory from a backup, or make a new log directory of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
 
 /**
@@ -88,7 +88,7 @@ interface ReadOptions {
   /** The base offset of the first segment to leave out. All later segments are left out too. */
   readonly before?: bigint
   /** The name of the metadata log's directory, for a copy that was renamed. */
-  readonly folder?: string
+  readonly dirName?: string
 }
 
 /**
@@ -98,26 +98,27 @@ interface ReadOptions {
  */
 export function readMetadataLog(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   options: ReadOptions = {},
 ): MetadataLog | undefined {
-  return runToCompletion(readMetadataLogInSteps(fs, root, options))
+  return runToCompletion(readMetadataLogInSteps(fs, logDir, options))
 }
 
 /** Does the work of {@link readMetadataLog} in short steps. */
 export function* readMetadataLogInSteps(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   options: ReadOptions = {},
 ): Steps<MetadataLog | undefined> {
-  const dir = join(root, options.folder ?? METADATA_FOLDER)
+  const dir = join(logDir, options.dirName ?? METADATA_DIR_NAME)
   if (fs.stat(dir)?.isDirectory !== true) return undefined
   const { before } = options
   const segments = segmentBases(fs, dir).filter((base) => before === undefined || base < before)
   const snapshot = snapshotsIn(fs, dir).at(-1)
   const quorumPath = join(dir, QUORUM_STATE_NAME)
   const isLeftOut =
-    options.withoutQuorumState === true && damageOf(fs, quorumPath, readQuorumState) !== undefined
+    options.withoutQuorumState === true &&
+    readFailureOf(fs, quorumPath, readQuorumState) !== undefined
   const quorumState =
     fs.exists(quorumPath) && !isLeftOut ? readQuorumState(fs, quorumPath) : undefined
   const [first] = segments
@@ -125,16 +126,16 @@ export function* readMetadataLogInSteps(
     if (quorumState === undefined || quorumState.leaderEpoch === 0) return undefined
     throw new CorruptBatchError(
       `the metadata log has no segment and no snapshot, though it had reached epoch ${quorumState.leaderEpoch}`,
-      { file: dir, hint: HINT },
+      { file: dir, hint: DAMAGE_HINT },
     )
   }
   if (first !== undefined && first > 0n && (snapshot === undefined || snapshot.offset < first)) {
     throw new CorruptSnapshotError(
       `the metadata log begins at offset ${first}, and no snapshot holds what came before`,
-      { file: dir, offset: first, hint: HINT },
+      { file: dir, offset: first, hint: DAMAGE_HINT },
     )
   }
-  const replay = new MetadataReplay({ hint: HINT })
+  const replay = new MetadataReplay({ hint: DAMAGE_HINT })
   const snapshotOffset = snapshot?.offset
   const bootstrapValues = snapshot === undefined ? [] : yield* readSnapshot(fs, snapshot, replay)
   const endOffset = yield* readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
@@ -147,7 +148,7 @@ export function* readMetadataLogInSteps(
  * bootstrap records with which a directory is formatted.
  * @throws KafkatsError if the snapshot is damaged
  */
-export function readLoneSnapshot(
+export function readStandaloneSnapshot(
   fs: FileSystem,
   file: string,
 ): Pick<MetadataLog, 'state' | 'newerRecords' | 'voters' | 'snapshotStart'> {
@@ -169,7 +170,7 @@ export function readFirstSegments(
   dir: string,
   segments: readonly bigint[],
 ): MetadataLog {
-  const replay = new MetadataReplay({ hint: HINT })
+  const replay = new MetadataReplay({ hint: DAMAGE_HINT })
   const endOffset = runToCompletion(readSegments(fs, dir, segments, 0n, replay))
   if (endOffset === 0n) ensureNew(fs, dir, undefined)
   const files = { quorumState: undefined, snapshotOffset: undefined, bootstrapValues: [] }
@@ -218,7 +219,7 @@ export function* replayAppended(
     dir,
     segmentBases(fs, dir),
     endOffset,
-    new MetadataReplay({ hint: HINT, state }),
+    new MetadataReplay({ hint: DAMAGE_HINT, state }),
   )
 }
 
@@ -232,7 +233,7 @@ export function imageOfLog(log: MetadataLog, clusterId: string, nodeId: number):
   } catch (error) {
     throw new CorruptBatchError(`the metadata log: ${String(error)}`, {
       file: log.dir,
-      hint: HINT,
+      hint: DAMAGE_HINT,
       cause: error,
     })
   }
@@ -246,10 +247,10 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
   const file = join(dir, logFileName(0n))
   const epoch = quorumState?.leaderEpoch ?? 0
   const size = fs.stat(file)?.size ?? 0
-  if (epoch <= 1 && size <= MAX_PER_TORN_START) return
+  if (epoch <= 1 && size <= MAX_TORN_START_BYTES) return
   throw new CorruptBatchError(
     `no batch of the metadata log is intact: it has ${size} bytes and had reached epoch ${epoch}`,
-    { file, position: 0, offset: 0n, hint: HINT },
+    { file, position: 0, offset: 0n, hint: DAMAGE_HINT },
   )
 }
 
@@ -280,7 +281,7 @@ function* walkSnapshot(
   fs: FileSystem,
   path: string,
   visit: (batch: Batch) => Steps<void>,
-  hint = HINT,
+  hint = DAMAGE_HINT,
 ): Steps<void> {
   let hasFooter = false
   const end = yield* walkMetadataFileInSteps(fs, path, 0n, (batch) => {
@@ -318,14 +319,14 @@ function* readSegments(
     if (base !== expected && (expected === undefined || base < expected || base > from)) {
       throw new CorruptBatchError(
         `a segment of the metadata log begins at offset ${base}, but the previous one ends at ${expected}`,
-        { file: path, position: 0, offset: base, hint: HINT },
+        { file: path, position: 0, offset: base, hint: DAMAGE_HINT },
       )
     }
     const visit = function* (batch: Batch): Steps<void> {
       if (batch.lastOffset < from) return yield
       if (batch.baseOffset < from) {
         const fault = new Error(`the snapshot at offset ${from} ends within a batch`)
-        throw unusableRecord(batch, from, fault, HINT)
+        throw unusableRecord(batch, from, fault, DAMAGE_HINT)
       }
       yield* replay.addInSteps(batch)
     }
@@ -342,7 +343,7 @@ function* readSegments(
         file: path,
         position: end.position,
         offset: end.endOffset,
-        ...(isHeldBySnapshot(end, from) ? snapshotHint(dir, from) : { hint: HINT }),
+        ...(isCoveredBySnapshot(end, from) ? snapshotHint(dir, from) : { hint: DAMAGE_HINT }),
         cause: end.fault,
       })
     }

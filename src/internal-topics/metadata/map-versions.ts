@@ -30,8 +30,8 @@ export class MapVersions<Value extends object> {
    */
   next(revision: object, size: number): MapVersion<Value> {
     // The size is compared because the base is incomplete if its creator stopped filling it.
-    const isAlike = revision === this.#revision && this.#base.size === size
-    const shares = isAlike && size > MANY_ENTRIES && this.#changed.size <= MANY_ENTRIES
+    const hasSameKeys = revision === this.#revision && this.#base.size === size
+    const shares = hasSameKeys && size > MANY_ENTRIES && this.#changed.size <= MANY_ENTRIES
     this.#revision = revision
     this.#changed = new Map()
     return shares

@@ -78,8 +78,8 @@ export class ObservedLog {
     const isShared = (end: LogEnd): boolean =>
       end.epoch <= diverging.epoch && end.offset <= diverging.offset
     if (!isShared(this.#committed)) return false
-    const firstForeign = this.#uncommitted.findIndex((batch) => !isShared(endOf(batch)))
-    if (firstForeign !== -1) this.#uncommitted.splice(firstForeign)
+    const firstDiverged = this.#uncommitted.findIndex((batch) => !isShared(endOf(batch)))
+    if (firstDiverged !== -1) this.#uncommitted.splice(firstDiverged)
     return true
   }
 

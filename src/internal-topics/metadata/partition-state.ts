@@ -33,16 +33,16 @@ const NO_RECOVERY_CHANGE = -1
 const MIGRATING = ZERO_UUID
 
 const MAX_SHARED_LISTS = 10_000
-const NOTHING: readonly never[] = []
+const EMPTY_LIST: readonly never[] = []
 
 /**
  * Returns a function that interns lists, so that partitions share equal ones. Each partition has
  * seven lists, but a cluster has few different ones.
  */
-function sharing<Item extends number | string>(): (list: readonly Item[]) => readonly Item[] {
+function listInterner<Item extends number | string>(): (list: readonly Item[]) => readonly Item[] {
   const lists = new Map<string, readonly Item[]>()
   return (list) => {
-    if (list.length === 0) return NOTHING
+    if (list.length === 0) return EMPTY_LIST
     const key = list.join()
     let shared = lists.get(key)
     if (shared === undefined) {
@@ -53,8 +53,8 @@ function sharing<Item extends number | string>(): (list: readonly Item[]) => rea
     return shared
   }
 }
-const sharedBrokers = sharing<number>()
-const sharedDirectories = sharing<string>()
+const sharedBrokers = listInterner<number>()
+const sharedDirectories = listInterner<string>()
 
 export function partitionOf(record: PartitionRecord): PartitionState {
   const { replicas } = record

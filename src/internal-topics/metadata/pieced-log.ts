@@ -15,7 +15,7 @@ import type { SnapshotFile } from './snapshot-files.ts'
  * @param dirs the directories of the copies, which must have the same history
  * @throws KafkatsError if the snapshot is damaged, or if a record cannot be replayed
  */
-export function readPiecedLog(
+export function readMergedCopies(
   fs: FileSystem,
   dirs: readonly [string, ...string[]],
   snapshot: SnapshotFile | undefined,

@@ -45,7 +45,7 @@ const FIELDS: Readonly<Record<0 | 1, Readonly<Record<string, Kind>>>> = {
   },
   1: { leaderId: 'int32', leaderEpoch: 'epoch', votedId: 'int32', votedDirectoryId: 'uuid' },
 }
-const KINDS: Readonly<Record<Kind, (value: unknown) => boolean>> = {
+const VALIDATORS: Readonly<Record<Kind, (value: unknown) => boolean>> = {
   leader: (value) => isInt32(value) && value >= -1,
   // The epoch must leave room for the next election's.
   epoch: (value) => isInt32(value) && value < 0x7fffffff,
@@ -90,7 +90,7 @@ export function readQuorumState(fs: FileSystem, path: string): QuorumState {
   if (version !== 0 && version !== 1) throw fail(`version ${version} is not known`)
   for (const [name, kind] of Object.entries(FIELDS[version])) {
     if (!(name in fields)) throw fail(`${name} is missing`)
-    if (!KINDS[kind](fields[name])) throw fail(`${name} is ${JSON.stringify(fields[name])}`)
+    if (!VALIDATORS[kind](fields[name])) throw fail(`${name} is ${JSON.stringify(fields[name])}`)
   }
   const {
     leaderId,

@@ -7,7 +7,7 @@ import { randomUuid } from '../../base/bytes/uuid.ts'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import {
-  damageOf,
+  readFailureOf,
   diskFileSystem,
   type FileSystem,
   META_PROPERTIES_NAME,
@@ -15,7 +15,7 @@ import {
   readMetaProperties,
 } from '../../storage/index.ts'
 import type { ConfigValues, MetadataImage } from './image.ts'
-import { imageOfLog, METADATA_FOLDER, type MetadataLog, readMetadataLog } from './log.ts'
+import { imageOfLog, METADATA_DIR_NAME, type MetadataLog, readMetadataLog } from './log.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from './quorum-state.ts'
 import type { MetadataState } from './state.ts'
@@ -48,7 +48,7 @@ export interface ReadableMetadata {
    * The configs from a metadata log that is outdated, because the migration to KRaft was rolled
    * back (internal-topics/placement/zookeeper.ts). `found` is then undefined.
    */
-  readonly formerConfigs?: Readonly<
+  readonly outdatedConfigs?: Readonly<
     Record<'topicConfigs' | 'brokerConfigs', ReadonlyMap<string, ConfigValues>>
   >
 }
@@ -60,12 +60,12 @@ export interface ReadableMetadata {
  * @throws KafkatsError if the metadata is damaged before its end
  */
 export function readMetadata(
-  root: string,
+  logDir: string,
   fs: FileSystem,
-  log = readMetadataLog(fs, root),
+  log = readMetadataLog(fs, logDir),
 ): FoundMetadata | undefined {
-  const path = join(root, META_PROPERTIES_NAME)
-  return foundIn(log, fs.exists(path) ? readMetaProperties(fs, path) : undefined)
+  const path = join(logDir, META_PROPERTIES_NAME)
+  return foundMetadataOf(log, fs.exists(path) ? readMetaProperties(fs, path) : undefined)
 }
 
 /**
@@ -73,20 +73,20 @@ export function readMetadata(
  * result. It is only for callers that never write. A failed read, such as EIO, is still thrown.
  * @param known the metadata log, if the caller has read it already
  */
-export function readReadableMetadata(
-  root: string,
+export function readMetadataLeniently(
+  logDir: string,
   fs: FileSystem,
   known?: MetadataLog,
 ): ReadableMetadata {
-  const path = join(root, META_PROPERTIES_NAME)
-  const notes = metadataFileNotes(root, fs)
+  const path = join(logDir, META_PROPERTIES_NAME)
+  const notes = metadataFileNotes(logDir, fs)
   const properties =
-    fs.exists(path) && damageOf(fs, path, readNode) === undefined
+    fs.exists(path) && readFailureOf(fs, path, requireNodeId) === undefined
       ? readMetaProperties(fs, path)
       : undefined
   try {
-    const log = known ?? readMetadataLog(fs, root, { withoutQuorumState: true })
-    return { found: foundIn(log, properties), notes, error: undefined }
+    const log = known ?? readMetadataLog(fs, logDir, { withoutQuorumState: true })
+    return { found: foundMetadataOf(log, properties), notes, error: undefined }
   } catch (error) {
     if (!isAbsenceOrDamage(error)) throw error
     return { found: undefined, notes, error }
@@ -97,24 +97,24 @@ export function readReadableMetadata(
  * Returns a sentence each for `meta.properties` and `quorum-state` if they are damaged. A reader of
  * the metadata can do without both.
  */
-export function metadataFileNotes(root: string, fs: FileSystem): readonly string[] {
+export function metadataFileNotes(logDir: string, fs: FileSystem): readonly string[] {
   const files = [
-    [join(root, META_PROPERTIES_NAME), readNode],
-    [join(root, METADATA_FOLDER, QUORUM_STATE_NAME), readQuorumState],
+    [join(logDir, META_PROPERTIES_NAME), requireNodeId],
+    [join(logDir, METADATA_DIR_NAME, QUORUM_STATE_NAME), readQuorumState],
   ] as const
   return files.flatMap(([path, read]) => {
-    const damage = damageOf(fs, path, read)
+    const damage = readFailureOf(fs, path, read)
     return damage === undefined ? [] : [`${path} cannot be read and is left out: ${damage}`]
   })
 }
 
-function readNode(fs: FileSystem, path: string): void {
+function requireNodeId(fs: FileSystem, path: string): void {
   const { nodeId } = readMetaProperties(fs, path)
   if (nodeId === undefined)
     throw new CorruptCheckpointError('the file has no node id', { file: path })
 }
 
-function foundIn(
+function foundMetadataOf(
   log: MetadataLog | undefined,
   properties: MetaProperties | undefined,
 ): FoundMetadata | undefined {
@@ -132,8 +132,8 @@ function foundIn(
 
 /** Returns only the image from {@link readMetadata}. */
 export function readMetadataImage(
-  root: string,
+  logDir: string,
   fs: FileSystem = diskFileSystem,
 ): MetadataImage | undefined {
-  return readMetadata(root, fs)?.image
+  return readMetadata(logDir, fs)?.image
 }

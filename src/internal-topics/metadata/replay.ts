@@ -42,7 +42,7 @@ export class MetadataReplay {
    * The error for the first record that was skipped because of `skipsUnknown`. The state may then
    * lack anything.
    */
-  unknown: NewerMetadataError | undefined
+  firstUnknown: NewerMetadataError | undefined
   /** Whether a record that was skipped as unknown may have changed a config. */
   mayLackConfigs = false
   /**
@@ -52,12 +52,12 @@ export class MetadataReplay {
   mayLackPartitions = false
   /** The base offset of the last batch that creates a partition, or −1. */
   lastCreationOffset = -1n
-  #refused: string | undefined
+  #refusalReason: string | undefined
   readonly #hint: string | undefined
   readonly #skipsUnusable: boolean
   readonly #skipsUnknown: boolean
   /** The records of the open transaction, or undefined outside a transaction. */
-  #open: MetadataRecord[] | undefined
+  #openTransaction: MetadataRecord[] | undefined
 
   /**
    * @param options.hint the advice in the error for a record that cannot be replayed
@@ -81,7 +81,7 @@ export class MetadataReplay {
 
   /** Whether a transaction of metadata records has begun and not ended. */
   get hasOpenTransaction(): boolean {
-    return this.#open !== undefined
+    return this.#openTransaction !== undefined
   }
 
   /**
@@ -89,7 +89,7 @@ export class MetadataReplay {
    * transaction counts too.
    */
   get level(): number {
-    const set = this.#open?.findLast(
+    const set = this.#openTransaction?.findLast(
       (record) =>
         record.type === 'FeatureLevelRecord' && record.value.name === METADATA_VERSION_FEATURE,
     )
@@ -102,8 +102,10 @@ export class MetadataReplay {
    * Whether the state may lack something that a newer Kafka wrote. A record that contradicts the
    * state may then be right.
    */
-  get #isInDoubt(): boolean {
-    return this.unknown !== undefined || (!this.newerRecords.isEmpty && isNewerLevel(this.level))
+  get #mayBeIncomplete(): boolean {
+    return (
+      this.firstUnknown !== undefined || (!this.newerRecords.isEmpty && isNewerLevel(this.level))
+    )
   }
 
   /**
@@ -138,7 +140,8 @@ export class MetadataReplay {
           if (record.value === null) throw new Error('a metadata record has no value')
           // A transaction's records are kept until it ends, which outlasts the batch's buffer, so
           // they are copied.
-          const value = this.#open === undefined ? record.value : Buffer.from(record.value)
+          const value =
+            this.#openTransaction === undefined ? record.value : Buffer.from(record.value)
           const { record: known, newer } = readAnyMetadataRecord(value)
           isDecoded = true
           if (newer !== undefined) this.newerRecords.add(newer)
@@ -146,22 +149,22 @@ export class MetadataReplay {
           if (known !== undefined) this.#checkMarker(known)
           if (known?.type === 'EndTransactionRecord') yield* this.endTransaction()
           else if (known !== undefined) this.#replay(known)
-          if (this.#refused !== undefined)
-            this.refusal ??= unusableRecord(batch, record.offset, new Error(this.#refused))
+          if (this.#refusalReason !== undefined)
+            this.refusal ??= unusableRecord(batch, record.offset, new Error(this.#refusalReason))
         }
       } catch (error) {
         throwIfMachineFailure(error)
         if (this.#skipsUnusable) continue
-        if (!(isDecoded ? this.#isInDoubt : isNewerLevel(this.level)))
+        if (!(isDecoded ? this.#mayBeIncomplete : isNewerLevel(this.level)))
           throw unusableRecord(batch, record.offset, error, this.#hint)
-        const unknown = (): NewerMetadataError =>
+        const firstUnknown = (): NewerMetadataError =>
           new NewerMetadataError(messageOf(error), {
             ...place,
             offset: record.offset,
             cause: error,
           })
-        if (!this.#skipsUnknown) throw unknown()
-        this.unknown ??= unknown()
+        if (!this.#skipsUnknown) throw firstUnknown()
+        this.firstUnknown ??= firstUnknown()
         if (batch.isControl) continue
         this.mayLackConfigs ||= mayBeOfType(/^ConfigRecord$/, record.value)
         this.mayLackPartitions ||= mayBeOfType(/Topic|Partition|Broker|Transaction/, record.value)
@@ -171,22 +174,22 @@ export class MetadataReplay {
 
   /** Applies the records of the open transaction, if there is one, and closes it. */
   *endTransaction(): Steps<void> {
-    const records = this.#open ?? []
-    this.#open = undefined
+    const records = this.#openTransaction ?? []
+    this.#openTransaction = undefined
     for (const [i, record] of records.entries()) {
       if (i % RECORDS_PER_STEP === 0) yield
       try {
         this.#apply(record)
       } catch (error) {
         throwIfMachineFailure(error)
-        if (!this.#skipsUnusable && this.unknown === undefined) throw error
+        if (!this.#skipsUnusable && this.firstUnknown === undefined) throw error
       }
     }
   }
 
   #apply(record: MetadataRecord): void {
     const refused = refusalOf(this.state, record)
-    if (refused !== undefined && !this.#isInDoubt) this.#refused ??= refused
+    if (refused !== undefined && !this.#mayBeIncomplete) this.#refusalReason ??= refused
     this.state.replay(record)
   }
 
@@ -195,24 +198,25 @@ export class MetadataReplay {
    * controller/OffsetControlManager.java
    */
   #checkMarker({ type }: MetadataRecord): void {
-    if (this.unknown !== undefined) return
+    if (this.firstUnknown !== undefined) return
     if (this.hasOpenTransaction) {
-      if (type === 'BeginTransactionRecord') this.#refused ??= 'a transaction begins inside another'
+      if (type === 'BeginTransactionRecord')
+        this.#refusalReason ??= 'a transaction begins inside another'
     } else if (type === 'EndTransactionRecord' || type === 'AbortTransactionRecord')
-      this.#refused ??= 'a transaction ends that has not begun'
+      this.#refusalReason ??= 'a transaction ends that has not begun'
   }
 
   #replay(record: MetadataRecord): void {
     switch (record.type) {
       case 'BeginTransactionRecord':
-        this.#open = []
+        this.#openTransaction = []
         return
       case 'AbortTransactionRecord':
-        this.#open = undefined
+        this.#openTransaction = undefined
         return
       default:
-        if (this.#open === undefined) this.#apply(record)
-        else this.#open.push(record)
+        if (this.#openTransaction === undefined) this.#apply(record)
+        else this.#openTransaction.push(record)
     }
   }
 }

@@ -5,7 +5,7 @@ import { ELR_FEATURE, METADATA_VERSION_FEATURE, metadataLevel } from './releases
 import { type MetadataState, RESOURCE_TYPES } from './state.ts'
 
 /** The broker of the ProducerIdsRecord in a snapshot, which no broker asked for. */
-const NOBODY = { brokerId: -1, brokerEpoch: -1n }
+const NO_BROKER = { brokerId: -1, brokerEpoch: -1n }
 
 /**
  * Yields the records of a snapshot of a state. Replaying them gives the same state again.
@@ -48,7 +48,7 @@ export function* snapshotRecords(state: MetadataState): Generator<MetadataRecord
   }
   const { nextProducerId } = state
   if (nextProducerId > 0n) {
-    yield { type: 'ProducerIdsRecord', value: { ...NOBODY, nextProducerId } }
+    yield { type: 'ProducerIdsRecord', value: { ...NO_BROKER, nextProducerId } }
   }
   for (const value of state.accessControl.values()) {
     yield { type: 'AccessControlEntryRecord', value }

@@ -262,7 +262,7 @@ export class MetadataState {
     const named = this.topics.get(this.#topicIds.get(topicName) ?? '')
     if (named === undefined && topicName !== '') throw new Error(`there is no topic ${topicName}`)
     for (const topic of named === undefined ? this.topics.values() : [named]) {
-      const partitions = this.#changing(topic)
+      const partitions = this.#partitionsToChange(topic)
       for (const [id, partition] of partitions) partitions.set(id, withoutElr(partition))
     }
   }
@@ -318,30 +318,31 @@ export class MetadataState {
   }
 
   /** Returns a topic's partitions for a change, and drops its cached image. */
-  #changing(topic: TopicState): TopicState['partitions'] {
+  #partitionsToChange(topic: TopicState): TopicState['partitions'] {
     this.#images.delete(topic)
     return topic.partitions
   }
 
   #addPartition(record: PartitionRecord): void {
     const topic = this.#topic(record.topicId)
-    this.#changing(topic).set(record.partitionId, partitionOf(record))
-    this.#assigned(topic, record.partitionId, record.leaderEpoch)
+    this.#partitionsToChange(topic).set(record.partitionId, partitionOf(record))
+    this.#setAssignmentEpoch(topic, record.partitionId, record.leaderEpoch)
     this.#topicsRevision = {}
   }
 
   #changePartition(record: PartitionChangeRecord): void {
     const topic = this.#topic(record.topicId)
     const { name } = topic
-    const partitions = this.#changing(topic)
+    const partitions = this.#partitionsToChange(topic)
     const before = partitions.get(record.partitionId)
     if (before === undefined) throw new Error(`there is no partition ${name}-${record.partitionId}`)
     const after = mergePartition(before, record)
     partitions.set(record.partitionId, after)
-    if (record.replicas !== null) this.#assigned(topic, record.partitionId, after.leaderEpoch)
+    if (record.replicas !== null)
+      this.#setAssignmentEpoch(topic, record.partitionId, after.leaderEpoch)
   }
 
-  #assigned(topic: TopicState, partition: number, leaderEpoch: number): void {
+  #setAssignmentEpoch(topic: TopicState, partition: number, leaderEpoch: number): void {
     const epochs = this.assignmentEpochs.get(topic) ?? []
     epochs[partition] = leaderEpoch
     this.assignmentEpochs.set(topic, epochs)

@@ -11,7 +11,7 @@ import { METADATA_VERSION_FEATURE, releaseOfLevel } from '../metadata/releases.t
 import type { MetadataState } from '../metadata/state.ts'
 import { logDirectoryAt } from './directories.ts'
 import { metadataModeOf } from './zookeeper.ts'
-import { type FileSystem, isDataRoot } from '../../storage/index.ts'
+import { type FileSystem, isLogDir } from '../../storage/index.ts'
 
 /**
  * The last release with ZooKeeper. That release and all later ones start on a directory in its
@@ -31,21 +31,23 @@ export function adoptPartitionCommand(dir: string, state: MetadataState | undefi
  * Returns the command, in quotes, that makes a new log directory to replace a node's log
  * directories. It keeps the node id and the cluster id, because the broker's config has them too.
  */
-export function adoptNodeCommand(fs: FileSystem, roots: readonly string[]): string {
-  const { nodeId, clusterId } = logDirectoryAt(fs, roots[0] ?? '').meta ?? {}
-  return commandOf(roots, {
-    'release-version': roots.flatMap((root) => releaseAt(fs, root) ?? [])[0],
+export function adoptNodeCommand(fs: FileSystem, logDirs: readonly string[]): string {
+  const { nodeId, clusterId } = logDirectoryAt(fs, logDirs[0] ?? '').meta ?? {}
+  return commandOf(logDirs, {
+    'release-version': logDirs.flatMap((logDir) => releaseAt(fs, logDir) ?? [])[0],
     'node-id': nodeId?.toString(),
     'cluster-id': clusterId,
   })
 }
 
 /** Returns the Kafka release whose format a log directory has, or undefined if no file shows it. */
-function releaseAt(fs: FileSystem, root: string): string | undefined {
+function releaseAt(fs: FileSystem, logDir: string): string | undefined {
   return (
-    releaseOf(bestEffort(() => readDamagedMetadata(fs, root))) ??
-    releaseOfLevel(bestEffort(() => readBootstrap(fs, root))?.level) ??
-    (isDataRoot(fs, root) && metadataModeOf(fs, root) !== 'kraft' ? LAST_WITH_ZOOKEEPER : undefined)
+    releaseOf(bestEffort(() => readDamagedMetadata(fs, logDir))) ??
+    releaseOfLevel(bestEffort(() => readBootstrap(fs, logDir))?.level) ??
+    (isLogDir(fs, logDir) && metadataModeOf(fs, logDir) !== 'kraft'
+      ? LAST_WITH_ZOOKEEPER
+      : undefined)
   )
 }
 

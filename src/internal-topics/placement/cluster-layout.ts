@@ -1,8 +1,8 @@
-import { type FileSystem, STRAY_FOLDER_SUFFIX } from '../../storage/index.ts'
+import { type FileSystem, STRAY_DIR_SUFFIX } from '../../storage/index.ts'
 import type { PartitionState } from '../metadata/partition-state.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import { logDirectoryAt } from './directories.ts'
-import { NodeLayout, type Whereabouts } from './node-layout.ts'
+import { NodeLayout, type PartitionLocation } from './node-layout.ts'
 
 export interface ClusterLayoutOptions {
   readonly fs: FileSystem
@@ -46,30 +46,30 @@ export class ClusterLayout extends NodeLayout {
   }
 
   override get metadataDir(): string | undefined {
-    return this.#taken?.dir ?? super.metadataDir
+    return this.#chosenMetadata?.dir ?? super.metadataDir
   }
 
   override get metadata(): ReadableMetadata {
-    return this.#taken?.metadata ?? super.metadata
+    return this.#chosenMetadata?.metadata ?? super.metadata
   }
 
   get metadataNotes(): readonly string[] {
-    return this.#taken?.notes ?? []
+    return this.#chosenMetadata?.notes ?? []
   }
 
   override strayPartitions(): readonly string[] {
     // Only directories with the suffix `-stray` are returned. The notes on the choice of replicas
     // already name those that the metadata log lacks.
-    return super.strayPartitions().filter((name) => name.endsWith(STRAY_FOLDER_SUFFIX))
+    return super.strayPartitions().filter((name) => name.endsWith(STRAY_DIR_SUFFIX))
   }
 
-  protected override whereaboutsOf(_name: string, { replicas }: PartitionState): Whereabouts {
+  protected override locationOf(_name: string, { replicas }: PartitionState): PartitionLocation {
     const brokers = replicas.filter((id) => !this.nodeIds.includes(id))
     if (brokers.length > 0) return { kind: 'other-brokers', brokers }
     return { kind: 'missing', directory: undefined, isReplaced: false }
   }
 
-  get #taken(): ChosenMetadata | undefined {
+  get #chosenMetadata(): ChosenMetadata | undefined {
     return (this.#chosen ??= this.#choose())
   }
 }

@@ -88,8 +88,8 @@ function commonCompaction(topic: string, facts: CleanupFacts): Compaction | unde
  * Returns the topics in a log directory's `cleaner-offset-checkpoint`. The intact lines of a
  * damaged file count too.
  */
-export function cleanedTopics(fs: FileSystem, root: string): ReadonlySet<string> {
-  const path = join(root, CLEANER_OFFSET_CHECKPOINT_NAME)
+export function cleanedTopics(fs: FileSystem, logDir: string): ReadonlySet<string> {
+  const path = join(logDir, CLEANER_OFFSET_CHECKPOINT_NAME)
   const text = ifIntact(() => fs.readFile(path, MAX_CHECKPOINT_BYTES).toString()) ?? ''
   return new Set(text.match(/^\S+(?=[ \t]+\d+[ \t]+\d)/gm))
 }

@@ -6,21 +6,21 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { TopicConfigs } from './topic-configs.ts'
 
-export const POLICY = 'cleanup.policy'
-export const RETENTION = ['retention.ms', 'retention.bytes']
+export const CLEANUP_POLICY = 'cleanup.policy'
+export const RETENTION_CONFIGS = ['retention.ms', 'retention.bytes']
 
 /**
  * The configs that turn a topic's retention on again after it was turned off. Null stands for the
  * brokers' default.
  */
-export type FormerRetention = Readonly<Record<string, string | null>>
+export type PreviousRetention = Readonly<Record<string, string | null>>
 
 /**
  * Returns whether the topic's `cleanup.policy`, which is `delete` by default, includes `policy`.
  * @param values all known configs of the topic
  */
 export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'): boolean {
-  return (values[POLICY] ?? 'delete').toLowerCase().includes(policy)
+  return (values[CLEANUP_POLICY] ?? 'delete').toLowerCase().includes(policy)
 }
 
 /**
@@ -42,7 +42,7 @@ export function isSameConfig(given: string, described: string | undefined): bool
  * @param given the configs that the user has set. A limit among them is not changed.
  */
 export function retentionOff(values: ConfigProperties, given: ConfigProperties): ConfigProperties {
-  const names = hasPolicy(values, 'delete') ? RETENTION : []
+  const names = hasPolicy(values, 'delete') ? RETENTION_CONFIGS : []
   return Object.fromEntries(
     names
       .filter((name) => values[name] !== '-1' && given[name] === undefined)
@@ -54,7 +54,10 @@ export function retentionOff(values: ConfigProperties, given: ConfigProperties):
  * Returns the configs that undo the changes of {@link retentionOff}.
  * @param own the configs that were set for the topic before those changes
  */
-export function formerRetention(changes: ConfigProperties, own: ConfigProperties): FormerRetention {
+export function previousRetention(
+  changes: ConfigProperties,
+  own: ConfigProperties,
+): PreviousRetention {
   return Object.fromEntries(Object.keys(changes).map((name) => [name, own[name] ?? null]))
 }
 
@@ -74,11 +77,12 @@ export function findRemovingChange(
     return hasPolicy(values, 'delete') && limit >= 0 ? limit : Infinity
   }
   const removes = (name: string): boolean => {
-    if (RETENTION.includes(name)) return limitOf(after, name, 0) < limitOf(before, name, -1)
-    if (name !== POLICY) return false
+    if (RETENTION_CONFIGS.includes(name)) return limitOf(after, name, 0) < limitOf(before, name, -1)
+    if (name !== CLEANUP_POLICY) return false
     if (hasPolicy(after, 'compact') && !hasPolicy(before, 'compact')) return true
     return (
-      !hasPolicy(before, 'delete') && RETENTION.some((each) => limitOf(after, each, 0) < Infinity)
+      !hasPolicy(before, 'delete') &&
+      RETENTION_CONFIGS.some((each) => limitOf(after, each, 0) < Infinity)
     )
   }
   const name = Object.keys(changes).find(removes)
@@ -93,7 +97,7 @@ export function findRemovingChange(
  * The brokers' defaults that a copy of a topic must carry along. Without them the cleaner could
  * remove more, or a broker could reject or timestamp records differently.
  */
-const MISSED_IN_A_COPY =
+const DEFAULTS_TO_COPY =
   /^(min\.compaction\.lag\.ms|delete\.retention\.ms|max\.message\.bytes|message\.timestamp\..*)$/
 
 /**
@@ -103,7 +107,7 @@ const MISSED_IN_A_COPY =
 export function configsOfCopy(source: TopicConfigs): ConfigProperties {
   const defaults = source
     .from('broker', 'cluster')
-    .filter(({ name }) => MISSED_IN_A_COPY.test(name))
+    .filter(({ name }) => DEFAULTS_TO_COPY.test(name))
   const configs = Object.fromEntries(
     [...defaults, ...source.from('topic')].map(({ name, value }) => [name, value]),
   )

@@ -9,7 +9,7 @@ import {
   isFolder,
   META_PROPERTIES_NAME,
   type MetaProperties,
-  parsePartitionFolder,
+  parsePartitionDir,
   readMetaProperties,
 } from '../../storage/index.ts'
 import { editDistance } from '../../base/text/edit-distance.ts'
@@ -39,12 +39,12 @@ export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
  * directories. An entry is examined only if the listing does not already show that it is a
  * directory.
  */
-export function partitionFoldersIn(fs: FileSystem, root: string): string[] {
-  const kinds = fs.entries?.(root)
-  return Array.from(kinds?.keys() ?? fs.list(root)).filter(
+export function partitionDirsIn(fs: FileSystem, logDir: string): string[] {
+  const kinds = fs.entries?.(logDir)
+  return Array.from(kinds?.keys() ?? fs.list(logDir)).filter(
     (name) =>
-      parsePartitionFolder(name) !== undefined &&
-      (kinds?.get(name) === 'folder' || isFolder(fs, join(root, name))),
+      parsePartitionDir(name) !== undefined &&
+      (kinds?.get(name) === 'folder' || isFolder(fs, join(logDir, name))),
   )
 }
 
@@ -52,7 +52,7 @@ export function partitionFoldersIn(fs: FileSystem, root: string): string[] {
  * Returns whether two log directories can belong to the same node: their cluster ids and node ids
  * agree, or one has no readable `meta.properties`.
  */
-export function mayBeOfOneNode({ meta: a }: LogDirectory, { meta: b }: LogDirectory): boolean {
+export function mayBelongToSameNode({ meta: a }: LogDirectory, { meta: b }: LogDirectory): boolean {
   return (
     a === undefined || b === undefined || (a.clusterId === b.clusterId && a.nodeId === b.nodeId)
   )
@@ -74,7 +74,7 @@ export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]):
         // Errors are ignored, because most neighbours are not Kafka's and may belong to other
         // users.
         .flatMap((path) => bestEffort(() => logDirectoryAt(fs, path)) ?? [])
-        .filter((other) => other.meta?.directoryId !== undefined && mayBeOfOneNode(own, other))
+        .filter((other) => other.meta?.directoryId !== undefined && mayBelongToSameNode(own, other))
         .filter(({ meta }) => !known.has(meta?.directoryId))
       for (const other of others.sort((a, b) => distance(a) - distance(b))) {
         if (!known.has(other.meta?.directoryId)) found.push(other)

@@ -1,19 +1,19 @@
 import { join } from 'node:path'
 import {
-  belongsToRoot,
+  belongsToLogDir,
   checkpointedName,
   CLEAN_SHUTDOWN_NAME,
   type FileStat,
   type FileSystem,
   hasMounts,
   isBlankCheckpoint,
-  isDataRoot,
+  isLogDir,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   type OffsetLookup,
   rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  type RootState,
+  type LogDirState,
   salvagedStarts,
 } from '../../storage/index.ts'
 import { ifIntact, isFailedRead } from '../../base/machine-failure.ts'
@@ -30,9 +30,9 @@ const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
  * A failed read is thrown only when an offset of that checkpoint is used, so that it does not fail
  * an answer that has no need of the file.
  */
-export class DirectoryView {
+export class LogDirView {
   readonly #fs: FileSystem
-  readonly #root: string
+  readonly #logDir: string
   readonly #checkpoints = new Map<string, OffsetLookup>()
   /** The parsed checkpoints by path, shared with the views that {@link renewed} makes. */
   #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: OffsetLookup }>()
@@ -41,41 +41,41 @@ export class DirectoryView {
    * take the headers of a whole segment.
    */
   #salvaged: { starts?: OffsetLookup } = {}
-  #isDataRoot: boolean | undefined
-  #wasClosed: boolean | undefined
+  #isLogDir: boolean | undefined
+  #hadCleanShutdown: boolean | undefined
 
   /** @param logDir the absolute path of the log directory */
-  constructor(fs: FileSystem, root: string) {
+  constructor(fs: FileSystem, logDir: string) {
     this.#fs = fs
-    this.#root = root
+    this.#logDir = logDir
   }
 
   /**
    * Returns a view of the directory's current state, which reads again only the checkpoints that
    * have changed.
    */
-  renewed(fs: FileSystem): DirectoryView {
-    const view = new DirectoryView(fs, this.#root)
+  renewed(fs: FileSystem): LogDirView {
+    const view = new LogDirView(fs, this.#logDir)
     view.#parsed = this.#parsed
     view.#salvaged = this.#salvaged
     return view
   }
 
-  get isDataRoot(): boolean {
-    return (this.#isDataRoot ??= isDataRoot(this.#fs, this.#root))
+  get isLogDir(): boolean {
+    return (this.#isLogDir ??= isLogDir(this.#fs, this.#logDir))
   }
 
   /**
    * Returns what the shared files record about one partition directory, or undefined if that is not
    * part of a log directory.
    */
-  stateOf(folder: string): RootState | undefined {
-    if (!this.isDataRoot || !belongsToRoot(this.#fs, this.#root, folder)) return undefined
-    const name = checkpointedName(folder)
+  stateOf(dirName: string): LogDirState | undefined {
+    if (!this.isLogDir || !belongsToLogDir(this.#fs, this.#logDir, dirName)) return undefined
+    const name = checkpointedName(dirName)
     const recoveryPoints = this.checkpoint(RECOVERY_POINT_CHECKPOINT_NAME)
     const highWatermarks = this.checkpoint(REPLICATION_OFFSET_CHECKPOINT_NAME)
     return {
-      root: this.#root,
+      logDir: this.#logDir,
       get recoveryPoint() {
         return recoveryPoints.get(name)
       },
@@ -83,14 +83,16 @@ export class DirectoryView {
       get highWatermark() {
         return highWatermarks.get(name)
       },
-      cleanShutdown: (this.#wasClosed ??= this.#fs.exists(join(this.#root, CLEAN_SHUTDOWN_NAME))),
+      cleanShutdown: (this.#hadCleanShutdown ??= this.#fs.exists(
+        join(this.#logDir, CLEAN_SHUTDOWN_NAME),
+      )),
     }
   }
 
   /** Returns the offsets in the checkpoint file of this name. */
   checkpoint(name: string): OffsetLookup {
     try {
-      const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
+      const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#logDir, name))
       this.#checkpoints.set(name, offsets)
       return offsets
     } catch (error) {
@@ -111,7 +113,7 @@ export class DirectoryView {
   logStarts(): OffsetLookup {
     const stored = this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
     if (stored !== NO_OFFSETS) return stored
-    return (this.#salvaged.starts ??= salvagedStarts(this.#fs, this.#root))
+    return (this.#salvaged.starts ??= salvagedStarts(this.#fs, this.#logDir))
   }
 
   #read(path: string): OffsetLookup {

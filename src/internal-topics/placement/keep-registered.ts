@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import {
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   logFileName,
   makeDurableDirectory,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
-  partitionFolderName,
+  partitionDirName,
   writePartitionMetadata,
 } from '../../storage/index.ts'
 import { NodeLayout } from './node-layout.ts'
@@ -19,20 +19,20 @@ import { NodeLayout } from './node-layout.ts'
  * internal topics, which a broker completes itself, only the named partitions are created.
  * @param leftOut the partitions that really are missing, and must not be created
  */
-export function keepRegistered(
+export function createRegisteredPartitions(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   names: readonly string[],
   leftOut: ReadonlySet<string> = new Set(),
 ): void {
-  if (!isDataRoot(fs, root)) return
-  const node = new NodeLayout([root], { fs })
+  if (!isLogDir(fs, logDir)) return
+  const node = new NodeLayout([logDir], { fs })
   const named = new Set(names)
-  for (const topic of new Set(names.map((name) => parsePartitionFolder(name)?.topic ?? ''))) {
+  for (const topic of new Set(names.map((name) => parsePartitionDir(name)?.topic ?? ''))) {
     const { topicId = '', partitions = new Map<number, unknown>() } = node.topic(topic) ?? {}
     for (const partition of partitions.keys()) {
-      const name = partitionFolderName(topic, partition)
-      const dir = join(root, name)
+      const name = partitionDirName(topic, partition)
+      const dir = join(logDir, name)
       if ((topic.startsWith('__') && !named.has(name)) || leftOut.has(name) || fs.exists(dir))
         continue
       makeDurableDirectory(fs, dir)

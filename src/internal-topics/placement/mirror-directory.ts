@@ -13,8 +13,8 @@ import { namesText } from './notes.ts'
 import {
   type FileSystem,
   MIRROR_NAME,
-  REPLACED_TOPICS_FOLDER,
-  STRAY_FOLDER_SUFFIX,
+  REPLACED_TOPICS_DIR,
+  STRAY_DIR_SUFFIX,
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
@@ -27,19 +27,19 @@ export const UNFINISHED_TOPIC = 'unfinished'
  * A log directory and its partition directories, each with its display path: the path as the user
  * would write it.
  */
-interface NamedRoot {
+interface NamedLogDir {
   readonly dir: string
-  readonly shown: string
+  readonly displayPath: string
   readonly partitions: readonly (TopicPartition & {
     readonly name: string
-    readonly shown: string
+    readonly displayPath: string
   })[]
 }
 
 type TopicFilter = (topic: string) => boolean
 
 /** A set of retired records of one topic. */
-export interface SetAsideRecords {
+export interface RetiredRecords {
   readonly topic: string
   /** A sentence that says where the records are, with the command that restores them. */
   readonly text: string
@@ -51,22 +51,24 @@ export interface SetAsideRecords {
  * @param takesEarlier whether the calling command includes the earlier topics itself, so that they
  * are not listed
  */
-export function setAsideIn(
+export function retiredRecordsIn(
   fs: FileSystem,
-  root: NamedRoot,
+  logDir: NamedLogDir,
   isWanted: TopicFilter,
   takesEarlier: boolean,
-): SetAsideRecords[] {
-  if (!fs.exists(join(root.dir, MIRROR_NAME))) return []
-  const earlier = takesEarlier ? [] : replacedTopicsIn(fs, root, isWanted)
-  return [...earlier, ...straysIn(fs, root, isWanted)]
+): RetiredRecords[] {
+  if (!fs.exists(join(logDir.dir, MIRROR_NAME))) return []
+  const earlier = takesEarlier ? [] : replacedTopicsIn(fs, logDir, isWanted)
+  return [...earlier, ...straysIn(fs, logDir, isWanted)]
 }
 
 /** Returns one short note for all retired records, which refers to `info` for the commands. */
-export function setAsideNotes(shown: string, all: readonly SetAsideRecords[]): string[] {
+export function retiredRecordsNotes(displayPath: string, all: readonly RetiredRecords[]): string[] {
   if (all.length === 0) return []
   const names = namesText([...new Set(all.map(({ topic }) => topic))])
-  return [`earlier records of ${names} are left out; see "kafkats info ${shellQuoted(shown)}"`]
+  return [
+    `earlier records of ${names} are left out; see "kafkats info ${shellQuoted(displayPath)}"`,
+  ]
 }
 
 /**
@@ -75,17 +77,22 @@ export function setAsideNotes(shown: string, all: readonly SetAsideRecords[]): s
  */
 export function replacedTopicsIn(
   fs: FileSystem,
-  root: Omit<NamedRoot, 'partitions'>,
+  logDir: Omit<NamedLogDir, 'partitions'>,
   isWanted: TopicFilter = () => true,
-): SetAsideRecords[] {
-  return (ifIntact(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
+): RetiredRecords[] {
+  return (ifIntact(() => fs.list(join(logDir.dir, REPLACED_TOPICS_DIR))) ?? [])
     .filter(isWanted)
     .flatMap((name) => {
-      const times = earlierTopics(fs, root.dir, name)
+      const times = earlierTopics(fs, logDir.dir, name)
       const last = times.at(-1)
       if (last === undefined) return []
-      const command = earlierRestoreCommand(fs, join(root.dir, last), name, join(root.shown, last))
-      const hasCopies = times.some((each) => isStaleCopy(fs, join(root.dir, each)))
+      const command = earlierRestoreCommand(
+        fs,
+        join(logDir.dir, last),
+        name,
+        join(logDir.displayPath, last),
+      )
+      const hasCopies = times.some((each) => isStaleCopy(fs, join(logDir.dir, each)))
       const [one, many] = hasCopies ? ['copy of', 'copies of'] : ['topic', 'topics']
       const text =
         times.length === 1
@@ -99,9 +106,9 @@ export function replacedTopicsIn(
  * Returns the log directories of the earlier topics of a name, relative to the mirror, oldest
  * first.
  */
-export function earlierTopics(fs: FileSystem, root: string, name: string): string[] {
-  const parent = join(REPLACED_TOPICS_FOLDER, name)
-  return (ifIntact(() => fs.list(join(root, parent))) ?? [])
+export function earlierTopics(fs: FileSystem, logDir: string, name: string): string[] {
+  const parent = join(REPLACED_TOPICS_DIR, name)
+  return (ifIntact(() => fs.list(join(logDir, parent))) ?? [])
     .filter((time) => time !== UNFINISHED_TOPIC)
     .map((time) => join(parent, time))
     .sort()
@@ -124,13 +131,13 @@ export function earlierRestoreCommand(
   fs: FileSystem,
   dir: string,
   topic: string,
-  shown = dir,
+  displayPath = dir,
 ): string {
   const isLacking = readMirrorState(fs, dir)?.topics.some(
     (each) =>
       each.mayLackTombstones === true || each.lastGapTimestamp !== null || isUnfinished(each),
   )
-  return restoreCommand(isLacking === true ? [shown, '--skip-damaged'] : shown, topic)
+  return restoreCommand(isLacking === true ? [displayPath, '--skip-damaged'] : displayPath, topic)
 }
 
 /**
@@ -151,12 +158,12 @@ export function restoreCommand(
  * Returns one entry for each set of stray directories that one restore can take. A set has one
  * topic id, and at most one directory of each partition.
  */
-function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAsideRecords[] {
-  const strays = root.partitions.filter(
-    (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),
+function straysIn(fs: FileSystem, logDir: NamedLogDir, isWanted: TopicFilter): RetiredRecords[] {
+  const strays = logDir.partitions.filter(
+    (each) => each.name.endsWith(STRAY_DIR_SUFFIX) && isWanted(each.topic),
   )
   return [...Map.groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
-    const byId = Map.groupBy(own, (each) => topicIdIn(fs, join(root.dir, each.name)))
+    const byId = Map.groupBy(own, (each) => topicIdIn(fs, join(logDir.dir, each.name)))
     const sets = [...byId.values()].flatMap((same) => {
       const byPartition = Map.groupBy(same, ({ partition }) => partition)
       return [
@@ -167,7 +174,7 @@ function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAs
       const names = namesText(set.map(({ partition }) => `${name}-${partition}`))
       const [where, which] =
         set.length === 1 ? ['a stray directory', 'it'] : ['stray directories', 'the first']
-      const dirs = set.map(({ shown }) => shown)
+      const dirs = set.map(({ displayPath }) => displayPath)
       const command = restoreCommand(dirs, name, i === 0 ? undefined : `${name}-old-${i + 1}`)
       const text = `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(dirs[0] ?? '')}" reads ${which}, and ${command} restores them`
       return { topic: name, text }

@@ -10,10 +10,10 @@
 import { dirname, join } from 'node:path'
 import {
   diskFileSystem as fs,
-  isMirrorHoldName,
+  isMirrorLeaseName,
   isOwnerAlive,
   type LockOwner,
-  mirrorHoldName,
+  mirrorLeaseName,
   replaceFile,
 } from '../../storage/index.ts'
 import { readMirrorFile } from './mirror-state.ts'
@@ -22,8 +22,8 @@ import { readMirrorFile } from './mirror-state.ts'
  * The number of days after its last write at which the lease of a restore that is not known to run
  * lapses.
  */
-export const HOLD_DAYS = 7
-const HOLD_MS = HOLD_DAYS * 86_400_000
+export const LEASE_DAYS = 7
+const LEASE_MS = LEASE_DAYS * 86_400_000
 
 /**
  * The offsets at which a restore has written records into a partition that had them before. They
@@ -35,7 +35,7 @@ export interface RefilledPartition {
   readonly endOffset: string
 }
 
-export interface HeldTopic {
+export interface LeasedTopic {
   /** The id of the topic in the mirror. */
   readonly topicId: string
   readonly targetName: string
@@ -45,7 +45,7 @@ export interface HeldTopic {
 }
 
 /** The lease of one run of `restore`, as its file stores it. */
-export interface MirrorHold {
+export interface MirrorLease {
   readonly path: string
   /**
    * The restore's progress:
@@ -58,28 +58,28 @@ export interface MirrorHold {
   readonly owner: LockOwner
   /** The cluster that the restore writes to. */
   readonly clusterId: string
-  readonly topics: readonly HeldTopic[]
+  readonly topics: readonly LeasedTopic[]
 }
 
-export function holdPath(root: string, id: string): string {
-  return join(root, mirrorHoldName(id))
+export function leasePath(logDir: string, id: string): string {
+  return join(logDir, mirrorLeaseName(id))
 }
 
 /** Returns the leases on a mirror, and the paths of the lease files that cannot be read. */
-export function readHolds(root: string): { holds: MirrorHold[]; unreadable: string[] } {
-  const holds: MirrorHold[] = []
+export function readLeases(logDir: string): { leases: MirrorLease[]; unreadable: string[] } {
+  const leases: MirrorLease[] = []
   const unreadable: string[] = []
-  for (const name of fs.list(root).filter(isMirrorHoldName)) {
-    const path = join(root, name)
+  for (const name of fs.list(logDir).filter(isMirrorLeaseName)) {
+    const path = join(logDir, name)
     const found = { ...readMirrorFile(fs, path), path }
-    if (isHold(found)) holds.push(found)
+    if (isLease(found)) leases.push(found)
     else if (fs.exists(path)) unreadable.push(path)
   }
-  return { holds, unreadable }
+  return { leases, unreadable }
 }
 
-function isHold(found: Partial<MirrorHold>): found is MirrorHold {
-  const isTopic = (each: Partial<HeldTopic> | null): boolean => Array.isArray(each?.refilled)
+function isLease(found: Partial<MirrorLease>): found is MirrorLease {
+  const isTopic = (each: Partial<LeasedTopic> | null): boolean => Array.isArray(each?.refilled)
   return (
     typeof found.owner?.pid === 'number' &&
     Array.isArray(found.topics) &&
@@ -92,23 +92,26 @@ function isHold(found: Partial<MirrorHold>): found is MirrorHold {
  * abandoned for {@link LEASE_DAYS}. The time limit is needed because a rehearsal whose cluster is
  * gone is never finished, and the death of a process in another container cannot be seen.
  */
-export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
+export function hasLapsed({ stage, owner, path }: MirrorLease): boolean {
   const isAlive = isOwnerAlive(owner, path)
   if (stage === 'finished' || isAlive === true) return false
   if (stage === 'planning' && isAlive === false) return true
-  return Date.now() - (fs.stat(path)?.mtimeMs ?? Infinity) > HOLD_MS
+  return Date.now() - (fs.stat(path)?.mtimeMs ?? Infinity) > LEASE_MS
 }
 
 /** Writes a lease, or removes its file if it has no topics. */
-export function writeHold({ path, ...hold }: MirrorHold): void {
-  if (hold.topics.length === 0) {
+export function writeLease({ path, ...lease }: MirrorLease): void {
+  if (lease.topics.length === 0) {
     fs.remove(path)
     fs.syncDirectory(dirname(path))
-  } else replaceFile(fs, path, Buffer.from(`${JSON.stringify(hold)}\n`))
+  } else replaceFile(fs, path, Buffer.from(`${JSON.stringify(lease)}\n`))
 }
 
 /** Removes the matching topics from a lease. */
-export function releaseTopics(hold: MirrorHold, isReleased: (topic: HeldTopic) => boolean): void {
-  const topics = hold.topics.filter((each) => !isReleased(each))
-  if (topics.length < hold.topics.length) writeHold({ ...hold, topics })
+export function releaseTopics(
+  lease: MirrorLease,
+  isReleased: (topic: LeasedTopic) => boolean,
+): void {
+  const topics = lease.topics.filter((each) => !isReleased(each))
+  if (topics.length < lease.topics.length) writeLease({ ...lease, topics })
 }

@@ -8,7 +8,7 @@ import {
   type FileSystem,
   MIRROR_NAME,
   MIRROR_STATE_NAME,
-  REPLACED_TOPICS_FOLDER,
+  REPLACED_TOPICS_DIR,
 } from '../../storage/index.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
@@ -125,9 +125,9 @@ export function readMirrorFile(fs: FileSystem, path: string): Record<string, unk
  * Reads a mirror's state. Returns undefined unless the log directory is a mirror, or an earlier
  * topic that a mirror has retired. A missing or damaged file gives {@link UNKNOWN_STATE}.
  */
-export function readMirrorState(fs: FileSystem, root: string): MirrorState | undefined {
-  if (!fs.exists(join(root, MIRROR_NAME)) && !isReplacedTopic(root)) return undefined
-  const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
+export function readMirrorState(fs: FileSystem, logDir: string): MirrorState | undefined {
+  if (!fs.exists(join(logDir, MIRROR_NAME)) && !isReplacedTopic(logDir)) return undefined
+  const found = readMirrorFile(fs, join(logDir, MIRROR_STATE_NAME))
   return isState(found) ? { ...found, topics: found.topics.map(withParsedOffsets) } : UNKNOWN_STATE
 }
 
@@ -149,10 +149,10 @@ function withParsedOffsets(topic: MirroredTopicState): MirroredTopicState {
  * with `--keep`, or the cluster has deleted the topic.
  * @param topic the topic to ask about, or undefined for any topic
  */
-export function keepsDeleted(fs: FileSystem, root: string, topic?: string): boolean {
-  const state = readMirrorState(fs, root)
+export function keepsDeletedRecords(fs: FileSystem, logDir: string, topic?: string): boolean {
+  const state = readMirrorState(fs, logDir)
   if (state === undefined) return false
-  const origin = readMirrorFile(fs, join(root, MIRROR_NAME))
+  const origin = readMirrorFile(fs, join(logDir, MIRROR_NAME))
   if (origin === undefined || (origin['keepMs'] ?? 0) !== 0) return true
   return state.topics.some(
     (each) => each.records === 'deleted' && each.topic === (topic ?? each.topic),
@@ -163,8 +163,8 @@ export function keepsDeleted(fs: FileSystem, root: string, topic?: string): bool
  * Returns `internal` for a mirror that was made with `--internal`, `plain` for any other mirror,
  * and undefined if the log directory is no mirror.
  */
-export function mirrorKindOf(fs: FileSystem, root: string): 'plain' | 'internal' | undefined {
-  const origin = readMirrorFile(fs, join(root, MIRROR_NAME))
+export function mirrorKindOf(fs: FileSystem, logDir: string): 'plain' | 'internal' | undefined {
+  const origin = readMirrorFile(fs, join(logDir, MIRROR_NAME))
   return origin && (origin['internal'] === true ? 'internal' : 'plain')
 }
 
@@ -183,18 +183,18 @@ export function isUnfinished({
  * Returns whether records that the cluster deleted at `deletedMs` were past the mirror's `--keep`
  * time when the topic was last complete, so that the mirror would have removed them too.
  */
-export function isPastKeeping(
+export function isPastKeepTime(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   { lastCompleteTimestamp }: MirroredTopicState,
   deletedMs: number,
 ): boolean {
-  const keepMs = readMirrorFile(fs, join(root, MIRROR_NAME))?.['keepMs']
+  const keepMs = readMirrorFile(fs, join(logDir, MIRROR_NAME))?.['keepMs']
   return typeof keepMs === 'number' && (lastCompleteTimestamp ?? -Infinity) - deletedMs >= keepMs
 }
 
-function isReplacedTopic(root: string): boolean {
-  return basename(dirname(dirname(resolve(root)))) === REPLACED_TOPICS_FOLDER
+function isReplacedTopic(logDir: string): boolean {
+  return basename(dirname(dirname(resolve(logDir)))) === REPLACED_TOPICS_DIR
 }
 
 function isState(found: Partial<MirrorState> | undefined): found is MirrorState {
@@ -244,7 +244,7 @@ export interface LackOptions {
  * Returns one sentence for each kind of thing that a mirror lacks or may lack, and none if it is
  * complete.
  */
-export function lackNotes(state: MirrorState, options: LackOptions = {}): string[] {
+export function mirrorLackNotes(state: MirrorState, options: LackOptions = {}): string[] {
   if (state.isComplete === null) {
     return [
       'the mirror has not recorded when it was last complete, or whether it lacks configs, groups or tombstones',
@@ -262,7 +262,9 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
   return [
     ...(state.isComplete || isExplained ? [] : ['the last run of the mirror has not finished']),
     ...[
-      ...Map.groupBy(topics, (each) => (isUnfinished(each) ? undefined : REASONS[each.records])),
+      ...Map.groupBy(topics, (each) =>
+        isUnfinished(each) ? undefined : INCOMPLETE_REASONS[each.records],
+      ),
     ].flatMap(([reason, own]) => (reason === undefined ? [] : incompleteText(own, reason))),
     ...(options.isLost === undefined ? [] : missingRecordNotes(topics, options.isLost)),
     ...note(
@@ -323,7 +325,7 @@ export function gapText(topics: readonly MirroredTopicState[]): string {
   return `the mirror lacks records of ${namesOf(topics)} that the cluster has deleted`
 }
 
-const REASONS: Partial<Record<MirroredTopicState['records'], string>> = {
+const INCOMPLETE_REASONS: Partial<Record<MirroredTopicState['records'], string>> = {
   behind: 'the last run has not reached the end',
   refused: 'the cluster has refused the last run',
   held: 'the last run has waited for a restore',

@@ -3,38 +3,38 @@ import { memoized } from '../../base/collections/memoized.ts'
 import {
   type ConfigProperties,
   type FileSystem,
-  isCheckpointedFolder,
+  isCheckpointedDir,
   lockLeftoversIn,
-  parsePartitionFolder,
-  partitionFolderName,
+  parsePartitionDir,
+  partitionDirName,
   pathIn,
-  STRAY_FOLDER_SUFFIX,
+  STRAY_DIR_SUFFIX,
   readSideFiles,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { byTopicAndNumber } from '../internal-topics.ts'
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ConfigValues } from '../metadata/image.ts'
-import { METADATA_FOLDER } from '../metadata/log.ts'
+import { METADATA_DIR_NAME } from '../metadata/log.ts'
 import { lastInSync, type PartitionState } from '../metadata/partition-state.ts'
-import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
+import { type ReadableMetadata, readMetadataLeniently } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
 import { bestEffort, ifIntact, isFailedRead } from '../../base/machine-failure.ts'
 import {
   directoriesNear,
-  partitionFoldersIn,
+  partitionDirsIn,
   type LogDirectory,
   logDirectoryAt,
 } from './directories.ts'
-import { DirectoryView } from './directory-view.ts'
+import { LogDirView } from './directory-view.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 import { unlessRolledBack } from './zookeeper.ts'
 
 /**
  * The location of a partition that the metadata log has, but that the named log directories lack.
  */
-export type Whereabouts =
+export type PartitionLocation =
   /**
    * The partition is in a log directory of this node that was not named. `path` is undefined if
    * that directory was not found nearby.
@@ -57,7 +57,7 @@ export type Whereabouts =
 export interface AbsentPartition extends TopicPartition {
   /** The partition's name, such as `orders-0`. */
   readonly name: string
-  readonly whereabouts: Whereabouts
+  readonly location: PartitionLocation
   /** Whether another broker has a replica of the partition. */
   readonly hasOtherReplicas: boolean
 }
@@ -90,7 +90,7 @@ export class NodeLayout {
   readonly fs: FileSystem
   readonly #paths: readonly string[]
   readonly #stateOf: NodeLayoutOptions['stateOf']
-  readonly #views = new Map<string, DirectoryView>()
+  readonly #views = new Map<string, LogDirView>()
   #cluster: NodeLayout | undefined
 
   /** @param paths the log directories of one node that the user named */
@@ -100,20 +100,20 @@ export class NodeLayout {
     this.#stateOf = options.stateOf
   }
 
-  readonly #named = once(() => this.#paths.map((path) => logDirectoryAt(this.fs, path)))
-  readonly #near = once(() => directoriesNear(this.fs, this.#named()))
-  readonly #here = once(() => this.#partitionsIn(this.#named()))
-  readonly #nearby = once(() => this.#partitionsIn(this.#near()))
+  readonly #namedDirs = once(() => this.#paths.map((path) => logDirectoryAt(this.fs, path)))
+  readonly #nearbyDirs = once(() => directoriesNear(this.fs, this.#namedDirs()))
+  readonly #namedPartitions = once(() => this.#partitionsIn(this.#namedDirs()))
+  readonly #nearbyPartitions = once(() => this.#partitionsIn(this.#nearbyDirs()))
 
   readonly #metadataDir = once(() => {
-    const hasLog = (path: string): boolean => this.fs.exists(join(path, METADATA_FOLDER))
-    return this.#paths.find(hasLog) ?? this.#near().find(({ path }) => hasLog(path))?.path
+    const hasLog = (path: string): boolean => this.fs.exists(join(path, METADATA_DIR_NAME))
+    return this.#paths.find(hasLog) ?? this.#nearbyDirs().find(({ path }) => hasLog(path))?.path
   })
 
   readonly #metadata = once(() => {
     const dir = this.#metadataDir()
     if (dir === undefined) return NO_METADATA
-    return unlessRolledBack(readReadableMetadata(dir, this.fs), this.fs, this.#paths)
+    return unlessRolledBack(readMetadataLeniently(dir, this.fs), this.fs, this.#paths)
   })
 
   readonly #state = once(() => {
@@ -126,9 +126,9 @@ export class NodeLayout {
     () => new Map(Array.from(this.#state()?.topics.values() ?? [], (each) => [each.name, each])),
   )
 
-  readonly #cleaned = once(() => {
-    const roots = [...this.#paths, ...this.nearbyDirectories]
-    return new Set(roots.flatMap((root) => [...cleanedTopics(this.fs, root)]))
+  readonly #cleanedTopics = once(() => {
+    const logDirs = [...this.#paths, ...this.nearbyDirectories]
+    return new Set(logDirs.flatMap((logDir) => [...cleanedTopics(this.fs, logDir)]))
   })
 
   /**
@@ -147,9 +147,9 @@ export class NodeLayout {
   })
 
   /** Returns the cached view of a log directory's checkpoints, by the directory's absolute path. */
-  viewOf(root: string): DirectoryView {
-    const view = this.#views.get(root) ?? new DirectoryView(this.fs, root)
-    this.#views.set(root, view)
+  viewOf(logDir: string): LogDirView {
+    const view = this.#views.get(logDir) ?? new LogDirView(this.fs, logDir)
+    this.#views.set(logDir, view)
     return view
   }
 
@@ -157,15 +157,15 @@ export class NodeLayout {
    * Returns a view like {@link viewOf}, which includes what a broker or a repair has changed since.
    * @param fs may be the file system of a dry run, whose changes no other view shows
    */
-  currentViewOf(root: string, fs = this.fs): DirectoryView {
-    const view = this.viewOf(root).renewed(fs)
-    if (fs === this.fs) this.#views.set(root, view)
+  currentViewOf(logDir: string, fs = this.fs): LogDirView {
+    const view = this.viewOf(logDir).renewed(fs)
+    if (fs === this.fs) this.#views.set(logDir, view)
     return view
   }
 
   /** Returns the names of the partition directories in a log directory. Throws StorageIoError. */
-  readonly foldersIn = memoized((root: string): readonly string[] =>
-    partitionFoldersIn(this.fs, root),
+  readonly partitionDirNamesIn = memoized((logDir: string): readonly string[] =>
+    partitionDirsIn(this.fs, logDir),
   )
 
   /**
@@ -173,8 +173,8 @@ export class NodeLayout {
    * failed, and that each lock must search for itself.
    * @internal
    */
-  readonly lockLeftoversIn = memoized((root: string): readonly string[] | undefined =>
-    bestEffort(() => lockLeftoversIn(this.fs, root)),
+  readonly lockLeftoversIn = memoized((logDir: string): readonly string[] | undefined =>
+    bestEffort(() => lockLeftoversIn(this.fs, logDir)),
   )
 
   readonly sideFilesOf = memoized((partitionDir: string) => readSideFiles(this.fs, partitionDir))
@@ -194,7 +194,7 @@ export class NodeLayout {
   }
 
   get nodeId(): number | undefined {
-    return this.#named().find(({ meta }) => meta?.nodeId !== undefined)?.meta?.nodeId
+    return this.#namedDirs().find(({ meta }) => meta?.nodeId !== undefined)?.meta?.nodeId
   }
 
   /**
@@ -209,7 +209,7 @@ export class NodeLayout {
    * or cannot be read.
    */
   configsOf(topic: string): ConfigValues | undefined {
-    if (this.topic(topic) === undefined) return this.#formerConfigs?.topicConfigs.get(topic)
+    if (this.topic(topic) === undefined) return this.#outdatedConfigs?.topicConfigs.get(topic)
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
   }
 
@@ -237,7 +237,7 @@ export class NodeLayout {
    * remain even if the topic is no longer compacted.
    */
   wasCleaned(topic: string): boolean {
-    return this.#cleaned().has(topic)
+    return this.#cleanedTopics().has(topic)
   }
 
   /**
@@ -299,7 +299,7 @@ export class NodeLayout {
   /** The other log directories of the node that were found near the named ones. */
   get nearbyDirectories(): readonly string[] {
     const isWhole = this.#state() !== undefined && !this.hasOtherDirectories
-    return isWhole ? [] : this.#near().map(({ path }) => path)
+    return isWhole ? [] : this.#nearbyDirs().map(({ path }) => path)
   }
 
   /**
@@ -307,8 +307,8 @@ export class NodeLayout {
    * it, or if the metadata log does not know it.
    */
   absenceOf({ topic, partition }: TopicPartition): AbsentPartition | undefined {
-    const name = partitionFolderName(topic, partition)
-    if (this.#here().has(name)) return undefined
+    const name = partitionDirName(topic, partition)
+    if (this.#namedPartitions().has(name)) return undefined
     const state = this.topic(topic)?.partitions.get(partition)
     if (state === undefined) return undefined
     const hasOtherReplicas = state.replicas.some((id) => id !== (this.nodeId ?? state.replicas[0]))
@@ -316,7 +316,7 @@ export class NodeLayout {
       topic,
       partition,
       name,
-      whereabouts: this.whereaboutsOf(name, state),
+      location: this.locationOf(name, state),
       hasOtherReplicas,
     }
   }
@@ -340,7 +340,7 @@ export class NodeLayout {
    */
   partitionsWithoutMetadata(): readonly TopicPartition[] {
     if (this.#state() !== undefined) return []
-    return [...this.#here().keys()].flatMap((name) => parsePartitionFolder(name) ?? [])
+    return [...this.#namedPartitions().keys()].flatMap((name) => parsePartitionDir(name) ?? [])
   }
 
   /**
@@ -351,30 +351,30 @@ export class NodeLayout {
    * Kafka: LogManager.isStrayReplica
    */
   strayPartitions(): readonly string[] {
-    return this.#named().flatMap(({ path }) =>
+    return this.#namedDirs().flatMap(({ path }) =>
       this.#list(path).filter((name) =>
-        isCheckpointedFolder(name)
+        isCheckpointedDir(name)
           ? this.#isStray(path, name)
-          : parsePartitionFolder(name)?.suffix === STRAY_FOLDER_SUFFIX,
+          : parsePartitionDir(name)?.suffix === STRAY_DIR_SUFFIX,
       ),
     )
   }
 
   /** Whether the node has registered log directories that were not named. */
   get hasOtherDirectories(): boolean {
-    const registered = this.#registered()
-    if (registered.every((id) => this.#namedWith(id) !== undefined)) return false
+    const registered = this.#registeredDirIds()
+    if (registered.every((id) => this.#namedDirWithId(id) !== undefined)) return false
     // A single unmatched id may be no other directory: a node's only log directory gets a new id if
     // its meta.properties is written again.
-    return registered.length > 1 || ![...this.#here().keys()].some(isCheckpointedFolder)
+    return registered.length > 1 || ![...this.#namedPartitions().keys()].some(isCheckpointedDir)
   }
 
-  get #formerConfigs(): ReadableMetadata['formerConfigs'] {
-    return this.#stateOf === undefined ? this.metadata.formerConfigs : undefined
+  get #outdatedConfigs(): ReadableMetadata['outdatedConfigs'] {
+    return this.#stateOf === undefined ? this.metadata.outdatedConfigs : undefined
   }
 
   #layersOf(topic: string): ConfigLayers {
-    const byBroker = (this.#state() ?? this.#formerConfigs)?.brokerConfigs
+    const byBroker = (this.#state() ?? this.#outdatedConfigs)?.brokerConfigs
     // Most clusters have no configs for single brokers, and then meta.properties need not be read.
     const nodeId = byBroker?.keys().some((id) => id !== '') === true ? this.nodeId : undefined
     return {
@@ -385,7 +385,7 @@ export class NodeLayout {
   }
 
   #isStray(dir: string, name: string): boolean {
-    const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
+    const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
     return this.isStray({ topic, partition }, () => this.sideFilesOf(pathIn(dir, name)).topicId)
   }
 
@@ -404,10 +404,10 @@ export class NodeLayout {
     return (topicIdOf() ?? known.topicId) !== known.topicId
   }
 
-  protected whereaboutsOf(name: string, { replicas, directories }: PartitionState): Whereabouts {
+  protected locationOf(name: string, { replicas, directories }: PartitionState): PartitionLocation {
     const replica = this.nodeId === undefined ? 0 : replicas.indexOf(this.nodeId)
     if (replica === -1) return { kind: 'other-brokers', brokers: replicas }
-    const directory = this.#namedWith(directories[replica])?.path
+    const directory = this.#namedDirWithId(directories[replica])?.path
     if (!this.hasOtherDirectories) return { kind: 'missing', directory, isReplaced: false }
     const replacement = this.#replacement()
     if (replacement !== undefined) {
@@ -416,10 +416,12 @@ export class NodeLayout {
     }
     // Operators move partition directories between disks by hand, so a directory on a disk
     // overrides the recorded assignment.
-    const path = this.#nearby().get(name)
+    const path = this.#nearbyPartitions().get(name)
     if (path !== undefined) return { kind: 'other-directory', path }
     if (directory !== undefined) return { kind: 'missing', directory, isReplaced: false }
-    const assigned = this.#near().find(({ meta }) => meta?.directoryId === directories[replica])
+    const assigned = this.#nearbyDirs().find(
+      ({ meta }) => meta?.directoryId === directories[replica],
+    )
     return { kind: 'other-directory', path: assigned?.path }
   }
 
@@ -428,25 +430,25 @@ export class NodeLayout {
    * at least as many directories were named as the node has registered.
    */
   readonly #replacement = once(() => {
-    const registered = this.#registered()
+    const registered = this.#registeredDirIds()
     // A separate metadata.log.dir is never registered, so it does not count.
-    const forData = this.#named().filter(
+    const forData = this.#namedDirs().filter(
       ({ path, meta }) =>
         registered.includes(meta?.directoryId ?? '') ||
         path !== this.metadataDir ||
-        this.#list(path).some(isCheckpointedFolder),
+        this.#list(path).some(isCheckpointedDir),
     )
     if (forData.length < registered.length) return undefined
     return forData.find(({ meta }) => !registered.includes(meta?.directoryId ?? ''))
   })
 
   /** Returns the ids of the log directories that the node had when it last ran. */
-  #registered(): readonly string[] {
+  #registeredDirIds(): readonly string[] {
     return this.#state()?.brokers.get(this.nodeId ?? -1)?.logDirs ?? []
   }
 
-  #namedWith(id: string | undefined): LogDirectory | undefined {
-    return this.#named().find(({ meta }) => id !== undefined && meta?.directoryId === id)
+  #namedDirWithId(id: string | undefined): LogDirectory | undefined {
+    return this.#namedDirs().find(({ meta }) => id !== undefined && meta?.directoryId === id)
   }
 
   /**
@@ -457,28 +459,28 @@ export class NodeLayout {
     const found = new Map<string, string>()
     for (const { path } of directories) {
       for (const name of this.#list(path)) {
-        const folder = parsePartitionFolder(name)
-        if (folder === undefined || (folder.suffix ?? '-future') !== '-future') continue
-        found.set(partitionFolderName(folder.topic, folder.partition), path)
+        const parsed = parsePartitionDir(name)
+        if (parsed === undefined || (parsed.suffix ?? '-future') !== '-future') continue
+        found.set(partitionDirName(parsed.topic, parsed.partition), path)
       }
     }
     return found
   }
 
   #list(dir: string): readonly string[] {
-    return ifIntact(() => this.foldersIn(dir)) ?? []
+    return ifIntact(() => this.partitionDirNamesIn(dir)) ?? []
   }
 }
 
 /** Returns the layout of a log directory's node, by the directory's absolute path. */
-export type NodeLookup = (root: string) => NodeLayout
+export type NodeLookup = (logDir: string) => NodeLayout
 
 /**
  * Returns a lookup that makes one layout for each log directory, so that partitions that are named
  * one by one share its checkpoints and its metadata.
  */
 export function nodeLookup(fs: FileSystem): NodeLookup {
-  return memoized((root) => new NodeLayout([root], { fs }))
+  return memoized((logDir) => new NodeLayout([logDir], { fs }))
 }
 
 /**

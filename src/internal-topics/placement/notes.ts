@@ -1,8 +1,8 @@
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { AbsentPartition, NodeLayout, Whereabouts } from './node-layout.ts'
+import type { AbsentPartition, NodeLayout, PartitionLocation } from './node-layout.ts'
 import { remoteOffsetsOf, type Tiering } from './tiering.ts'
 import { basename } from 'node:path'
-import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
 import { byTopicAndNumber } from '../internal-topics.ts'
 
 /**
@@ -19,21 +19,23 @@ const MAX_NAMED = 8
  */
 export function namesText(names: readonly string[], count = names.length): string {
   const more = count - MAX_NAMED
-  const shown = more > 1 ? [...names.slice(0, MAX_NAMED), `${more} more`] : names
-  return shown.length < 2 ? shown.join('') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
+  const listed = more > 1 ? [...names.slice(0, MAX_NAMED), `${more} more`] : names
+  return listed.length < 2
+    ? listed.join('')
+    : `${listed.slice(0, -1).join(', ')} and ${listed.at(-1)}`
 }
 
 /** Words the location of an absent partition, to follow "is" or "are". */
-export function whereaboutsText(whereabouts: Whereabouts): string {
-  switch (whereabouts.kind) {
+export function locationText(location: PartitionLocation): string {
+  switch (location.kind) {
     case 'other-directory':
-      return whereabouts.path === undefined
+      return location.path === undefined
         ? 'in another log directory of this node'
-        : `in ${shellQuoted(whereabouts.path)}, another log directory of this node`
+        : `in ${shellQuoted(location.path)}, another log directory of this node`
     case 'other-brokers':
       return 'on other brokers'
     case 'missing':
-      return whereabouts.isReplaced
+      return location.isReplaced
         ? 'missing, because a log directory of this node was replaced'
         : 'missing here'
   }
@@ -42,8 +44,8 @@ export function whereaboutsText(whereabouts: Whereabouts): string {
 /** Returns one sentence for each location of absent partitions. */
 export function absenceNotes(absent: readonly AbsentPartition[]): readonly string[] {
   const byPlace = new Map<string, string[]>()
-  for (const { name, whereabouts } of absent) {
-    const place = whereaboutsText(whereabouts)
+  for (const { name, location } of absent) {
+    const place = locationText(location)
     const names = byPlace.get(place) ?? []
     names.push(name)
     byPlace.set(place, names)
@@ -66,7 +68,7 @@ export function gapNotes(partitions: readonly TopicPartition[]): readonly string
     const first = previous?.topic === each.topic ? previous.partition + 1 : 0
     count += Math.max(0, each.partition - first)
     for (let n = first; n < each.partition && names.length <= MAX_NAMED; n++)
-      names.push(partitionFolderName(each.topic, n))
+      names.push(partitionDirName(each.topic, n))
     previous = each
   }
   if (count === 0) return []

@@ -3,7 +3,7 @@
  * list. It registers some as topics, whereas Kafka renames all of them to `-stray`.
  */
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
-import { isKafkasOwn } from '../internal-topics.ts'
+import { isKafkaInternalTopic } from '../internal-topics.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /**
@@ -16,7 +16,7 @@ export const MAX_PARTITION = 99_999
  * Returns whether the broker registers an unlisted log as a partition of a topic. A log with a
  * topic id is never registered, because it belongs to another cluster's topic or to a deleted one.
  */
-export function isTakenIn(
+export function isAutoRegistered(
   { topic, partition }: TopicPartition,
   topicId: string | undefined,
 ): boolean {
@@ -24,7 +24,7 @@ export function isTakenIn(
     topicId === undefined &&
     partition <= MAX_PARTITION &&
     isValidTopicName(topic) &&
-    !isKafkasOwn(topic)
+    !isKafkaInternalTopic(topic)
   )
 }
 

@@ -7,7 +7,7 @@ import {
   checkpointedName,
   knownEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  parsePartitionFolder,
+  parsePartitionDir,
   segmentBases,
 } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
@@ -39,7 +39,7 @@ export function isTiered(configs: ConfigValues | undefined): boolean {
  */
 export function tieringOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
   const starts = node && startsOf(node, dir, firstBaseOf(node, dir))
-  return starts && decide(node, starts)
+  return starts && decideTiering(node, starts)
 }
 
 /**
@@ -60,11 +60,11 @@ export function remoteOffsetsOf(
   const { checkpoint, firstEpochStart } = starts
   // If the leader epochs cannot be read, the metadata log decides.
   if ((checkpoint ?? bestEffort(firstEpochStart) ?? 0n) >= firstBase) return undefined
-  return decide(node, starts)
+  return decideTiering(node, starts)
 }
 
 /** The start of a partition according to each of its files. */
-interface Starts {
+interface StartEvidence {
   readonly topic: string
   /**
    * The offset in `log-start-offset-checkpoint`. Kafka always writes it for a tiered partition, and
@@ -80,17 +80,17 @@ function firstBaseOf({ fs }: NodeLayout, dir: string): bigint {
   return ifIntact(() => segmentBases(fs, resolve(dir)))?.[0] ?? 0n
 }
 
-function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | undefined {
+function startsOf(node: NodeLayout, dir: string, firstBase: bigint): StartEvidence | undefined {
   const path = resolve(dir)
   const name = basename(path)
-  const folder = parsePartitionFolder(name)
-  if (folder === undefined || folder.suffix !== undefined) return undefined
+  const parsed = parsePartitionDir(name)
+  if (parsed === undefined || parsed.suffix !== undefined) return undefined
   const checkpoints = node
     .viewOf(dirname(path))
     .renewed(node.fs)
     .checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
   return {
-    topic: folder.topic,
+    topic: parsed.topic,
     checkpoint: checkpoints.get(checkpointedName(name)),
     firstEpochStart: () => knownEpochs(node.fs, path)[0]?.startOffset,
     firstBase,
@@ -102,7 +102,7 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
  *
  * Kafka: LogLoader.load, LogManager.checkpointLogStartOffsetsInDir
  */
-function decide(node: NodeLayout, starts: Starts): Tiering | undefined {
+function decideTiering(node: NodeLayout, starts: StartEvidence): Tiering | undefined {
   const { topic, checkpoint, firstEpochStart, firstBase } = starts
   const configs = node.configsOf(topic)
   // Both files must reach below the first segment. After a crash an ordinary partition's checkpoint

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import {
   CLEAN_SHUTDOWN_NAME,
   type FileSystem,
-  isCheckpointedFolder,
+  isCheckpointedDir,
   META_PROPERTIES_NAME,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   readProperties,
   topicIdIn,
@@ -17,8 +17,8 @@ import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { directoriesNear, logDirectoryAt, partitionFoldersIn } from './directories.ts'
-import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
+import { directoriesNear, logDirectoryAt, partitionDirsIn } from './directories.ts'
+import { BOOTSTRAP_NAME, METADATA_DIR_NAME } from '../metadata/log.ts'
 
 const MAX_MARKER_BYTES = 4096
 /**
@@ -56,14 +56,16 @@ interface ModeFacts {
  */
 export function metadataModeOf(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   { beside = [], state }: ModeFacts = {},
 ): MetadataMode {
-  const named = [root, ...beside]
-  const written = named.map((dir) => formattedFor(fs, dir)).find((mode) => mode !== undefined)
+  const named = [logDir, ...beside]
+  const written = named
+    .map((dir) => modeOfMetaProperties(fs, dir))
+    .find((mode) => mode !== undefined)
   if (written === 'kraft') return written
-  const own = logDirectoryAt(fs, root)
-  const hasLog = (dir: string): boolean => has(fs, dir, METADATA_FOLDER)
+  const own = logDirectoryAt(fs, logDir)
+  const hasLog = (dir: string): boolean => has(fs, dir, METADATA_DIR_NAME)
   const withLog =
     named.find(hasLog) ??
     directoriesNear(fs, [own])
@@ -78,21 +80,21 @@ export function metadataModeOf(
     return brokers.every((each) => each.isMigratingZkBroker) ? 'zookeeper' : 'kraft'
   if (written !== undefined) return written
   if (withLog !== undefined || named.some((dir) => has(fs, dir, BOOTSTRAP_NAME))) return 'kraft'
-  return stoppedBy(fs, root) ?? (lacksTopicIds(fs, root) ? 'zookeeper' : 'unknown')
+  return modeOfShutdownMarker(fs, logDir) ?? (lacksTopicIds(fs, logDir) ? 'zookeeper' : 'unknown')
 }
 
 /** Returns whether {@link metadataModeOf} is known to be `zookeeper`. */
-export function isOfZooKeeper(fs: FileSystem, root: string, state?: MetadataState): boolean {
-  return metadataModeOf(fs, root, { state }) === 'zookeeper'
+export function usesZooKeeper(fs: FileSystem, logDir: string, state?: MetadataState): boolean {
+  return metadataModeOf(fs, logDir, { state }) === 'zookeeper'
 }
 
 /**
  * Returns the mode that `meta.properties` shows. Even a damaged file may show it, because the two
  * versions have different names for the node's id.
  */
-function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
-  if (!has(fs, root, META_PROPERTIES_NAME)) return undefined
-  const properties = ifIntact(() => readProperties(fs, join(root, META_PROPERTIES_NAME)))
+function modeOfMetaProperties(fs: FileSystem, logDir: string): MetadataMode | undefined {
+  if (!has(fs, logDir, META_PROPERTIES_NAME)) return undefined
+  const properties = ifIntact(() => readProperties(fs, join(logDir, META_PROPERTIES_NAME)))
   if (properties === undefined) return undefined
   const version = properties.get('version')
   if (version !== '1' && properties.has('broker.id')) return 'zookeeper'
@@ -103,8 +105,8 @@ function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
  * Returns the mode that the marker of a clean shutdown shows. A broker with ZooKeeper writes the
  * broker epoch -1 into it. Older releases of both kinds leave it empty, which gives undefined.
  */
-export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
-  const marker = ifIntact(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
+export function modeOfShutdownMarker(fs: FileSystem, logDir: string): MetadataMode | undefined {
+  const marker = ifIntact(() => fs.readFile(join(logDir, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
   const epoch = /"brokerEpoch":(-?\d+)/.exec(marker?.toString() ?? '')?.[1]
   if (epoch === undefined) return undefined
   return epoch === '-1' ? 'zookeeper' : 'kraft'
@@ -113,18 +115,18 @@ export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefine
 /**
  * Returns whether the first few partitions all lack a topic id. KRaft gives every partition one.
  */
-function lacksTopicIds(fs: FileSystem, root: string): boolean {
+function lacksTopicIds(fs: FileSystem, logDir: string): boolean {
   const names =
-    ifIntact(() => partitionFoldersIn(fs, root))
-      ?.filter(isCheckpointedFolder)
+    ifIntact(() => partitionDirsIn(fs, logDir))
+      ?.filter(isCheckpointedDir)
       .slice(0, SAMPLED_PARTITIONS) ?? []
   return (
-    names.length > 0 && !names.some((name) => has(fs, join(root, name), PARTITION_METADATA_NAME))
+    names.length > 0 && !names.some((name) => has(fs, join(logDir, name), PARTITION_METADATA_NAME))
   )
 }
 
-function has(fs: FileSystem, root: string, name: string): boolean {
-  return fs.exists(join(root, name))
+function has(fs: FileSystem, dir: string, name: string): boolean {
+  return fs.exists(join(dir, name))
 }
 
 /**
@@ -139,24 +141,24 @@ function has(fs: FileSystem, root: string, name: string): boolean {
 export function unlessRolledBack(
   metadata: ReadableMetadata,
   fs: FileSystem,
-  roots: readonly string[],
+  logDirs: readonly string[],
 ): ReadableMetadata {
   if (metadata.found === undefined) return metadata
   const { state, image } = metadata.found
   const topicConfigs = new Map<string, ReadonlyMap<string, string>>()
-  let later: string | undefined
-  for (const root of roots.filter((each) => isOfZooKeeper(fs, each, state))) {
-    for (const name of ifIntact(() => partitionFoldersIn(fs, root))?.filter(isCheckpointedFolder) ??
+  let unknownPartition: string | undefined
+  for (const logDir of logDirs.filter((each) => usesZooKeeper(fs, each, state))) {
+    for (const name of ifIntact(() => partitionDirsIn(fs, logDir))?.filter(isCheckpointedDir) ??
       []) {
-      const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
-      const id = topicIdIn(fs, join(root, name)) ?? image.topics.get(topic)?.topicId ?? ''
+      const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
+      const id = topicIdIn(fs, join(logDir, name)) ?? image.topics.get(topic)?.topicId ?? ''
       if (state.topics.get(id)?.partitions.has(partition) === true)
         topicConfigs.set(topic, state.topicConfigs.get(topic) ?? new Map())
-      else if (!state.removedTopics.has(id)) later ??= name
+      else if (!state.removedTopics.has(id)) unknownPartition ??= name
     }
   }
-  if (later === undefined) return metadata
-  const note = `ZooKeeper has the metadata; the metadata log is left from a migration to KRaft, and does not know ${later}`
-  const formerConfigs = { topicConfigs, brokerConfigs: state.brokerConfigs }
-  return { found: undefined, notes: [...metadata.notes, note], error: undefined, formerConfigs }
+  if (unknownPartition === undefined) return metadata
+  const note = `ZooKeeper has the metadata; the metadata log is left from a migration to KRaft, and does not know ${unknownPartition}`
+  const outdatedConfigs = { topicConfigs, brokerConfigs: state.brokerConfigs }
+  return { found: undefined, notes: [...metadata.notes, note], error: undefined, outdatedConfigs }
 }

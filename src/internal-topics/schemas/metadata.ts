@@ -4,7 +4,7 @@ import { isRecord } from '../../schema-types/is-record.ts'
  * The metadata that users attach to a schema in a schema registry. It is part of the schema's
  * identity and of its GUID.
  */
-export interface Metadata {
+export interface SchemaMetadata {
   readonly tags?: Readonly<Record<string, readonly string[]>> | undefined
   readonly properties?: Readonly<Record<string, string>> | undefined
   readonly sensitive?: readonly string[] | undefined
@@ -14,7 +14,7 @@ export interface Metadata {
  * Normalizes metadata: sorts its members and drops the empty ones. Returns undefined if the value
  * is empty or malformed.
  */
-export function metadataOf(value: unknown): Metadata | undefined {
+export function normalizeSchemaMetadata(value: unknown): SchemaMetadata | undefined {
   if (!isRecord(value)) return undefined
   const [tags, properties, sensitive] = [
     value['tags'] ?? {},
@@ -34,7 +34,7 @@ export function metadataOf(value: unknown): Metadata | undefined {
 }
 
 /** Returns the text that Confluent's registry adds to the MD5 of a schema for its metadata. */
-export function hashedText({ tags = {}, properties = {}, sensitive = [] }: Metadata): string {
+export function hashedText({ tags = {}, properties = {}, sensitive = [] }: SchemaMetadata): string {
   return ['\x01', sortedEntries(tags), sortedEntries(properties), sensitive].flat(3).join('')
 }
 

@@ -14,10 +14,10 @@
  * members are written in this order.
  */
 import { createHash } from 'node:crypto'
-import { uuidText } from '../../base/bytes/uuid.ts'
+import { hyphenatedUuid } from '../../base/bytes/uuid.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
-import { hashedText, metadataOf } from './metadata.ts'
+import { hashedText, normalizeSchemaMetadata } from './metadata.ts'
 import {
   contextName,
   qualified,
@@ -143,16 +143,16 @@ export function guidOf({
   references,
   metadata,
 }: Pick<StoredSchema, 'md5' | 'metadata' | 'references' | 'schema'>): string {
-  if (typeof md5 === 'string') return uuidText(Buffer.from(md5, 'base64'))
+  if (typeof md5 === 'string') return hyphenatedUuid(Buffer.from(md5, 'base64'))
   const hash = createHash('md5').update(schema)
   for (const { name, subject, version } of references ?? []) {
     const int32 = zeroedBuffer(4)
     int32.writeInt32BE(version | 0)
     hash.update(name).update(subject).update(int32)
   }
-  const plain = metadataOf(metadata)
+  const plain = normalizeSchemaMetadata(metadata)
   if (plain !== undefined) hash.update(hashedText(plain))
-  return uuidText(hash.digest())
+  return hyphenatedUuid(hash.digest())
 }
 
 export function isReference(value: unknown): value is SchemaReference {

@@ -10,7 +10,7 @@ import type { Input } from '../../formats/input/input.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
 import { BatchSplitter, type GroupSize } from './batches.ts'
 import { sizeAhead, writeEpochsAhead } from './epochs-ahead.ts'
-import type { FolderFeed } from './folder.ts'
+import type { PartitionFeed } from './folder.ts'
 import type { ThroughputLimit } from './throughput.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
@@ -30,7 +30,7 @@ export function batchFeed(
     /** Is called with the number of input bytes that have been read so far. */
     readonly onProgress?: ((doneBytes: number) => void) | undefined
   },
-): FolderFeed {
+): PartitionFeed {
   const { as, allowLowerEpoch, limit, onProgress } = options
   let dueRecords = 0
   // The limit is charged by the appender's totals, and not by the batches' headers. Only the log

@@ -27,7 +27,7 @@ const CODEC_FRAMING_BYTES = 64
  * The size to which batches grow in a directory. A reader of one record must read and check its
  * whole batch, so larger batches would slow reads more than they speed up the append.
  */
-const FOLDER_BATCH_BYTES = 48 * 1024
+const DIR_BATCH_BYTES = 48 * 1024
 /**
  * The batches in a directory grow only after this much input, so that a small log always has
  * batches of the default size.
@@ -60,7 +60,7 @@ export function grownBatchBytes(topic: {
   return Math.max(1, Math.floor(Math.min(topic.wantedBytes, share, accepted)))
 }
 
-export interface FolderGrowthOptions {
+export interface BatchGrowthOptions {
   /** The size of `--batch-size`. If it is given, batches do not grow. */
   readonly batchBytes?: number | undefined
   /**
@@ -74,15 +74,15 @@ export interface FolderGrowthOptions {
  * Decides the sizes of the batches that one command writes to a directory. All partitions of the
  * command share one instance.
  */
-export class FolderGrowth {
-  readonly #options: FolderGrowthOptions
+export class BatchGrowth {
+  readonly #options: BatchGrowthOptions
   #partitions = 0
   #doneBytes = 0
   #isFast = true
   /** The time and the byte count at which the current measurement of a pipe's speed began. */
   #since = { ms: performance.now(), bytes: 0 }
 
-  constructor(options: FolderGrowthOptions) {
+  constructor(options: BatchGrowthOptions) {
     this.#options = options
   }
 
@@ -104,7 +104,7 @@ export class FolderGrowth {
       // record.
       if (partitions !== this.#partitions) {
         partitions = this.#partitions
-        grown = grownBatchBytes({ wantedBytes: FOLDER_BATCH_BYTES, acceptedBytes, partitions })
+        grown = grownBatchBytes({ wantedBytes: DIR_BATCH_BYTES, acceptedBytes, partitions })
       }
       return Math.max(enoughBytes, grown)
     }

@@ -64,13 +64,13 @@ export class BatchSplitter {
       const end = this.#position + bytes
       const endMs = waitMs === undefined ? undefined : performance.now() + waitMs
       const group: Buffer[] = []
-      let isAsked = false
+      let isNextRequested = false
       try {
         for (let chunk = await next; chunk.done !== true; chunk = await next) {
           // Copy the chunk, because the input reuses its memory for the next one.
           for (const batch of this.push(Buffer.from(chunk.value))) group.push(batch)
-          isAsked = this.#position < end
-          if (!isAsked) break
+          isNextRequested = this.#position < end
+          if (!isNextRequested) break
           next = chunks.next()
           if (endMs !== undefined && (await isSlower(next, Math.max(0, endMs - performance.now()))))
             break
@@ -80,7 +80,7 @@ export class BatchSplitter {
         throw error
       }
       yield group
-      if (!isAsked) next = chunks.next()
+      if (!isNextRequested) next = chunks.next()
     }
     this.end()
   }
@@ -103,7 +103,7 @@ export class BatchSplitter {
       this.#parts = [begun]
       this.#needed = this.#checkedSize(begun, 0)
       if (begun.length < this.#needed) continue
-      this.#take([], 0)
+      this.#setIncomplete([], 0)
       yield begun
       this.#position += begun.length
     }
@@ -118,11 +118,11 @@ export class BatchSplitter {
       at += size
       this.#position += size
     }
-    if (at < rest.length) this.#take([rest.subarray(at)], rest.length - at)
+    if (at < rest.length) this.#setIncomplete([rest.subarray(at)], rest.length - at)
   }
 
   /** Sets the incomplete batch that the next chunk must continue. */
-  #take(parts: Buffer[], length: number): void {
+  #setIncomplete(parts: Buffer[], length: number): void {
     this.#parts = parts
     this.#length = length
     if (length < LOG_OVERHEAD_BYTES) this.#needed = LOG_OVERHEAD_BYTES

@@ -5,7 +5,7 @@ import { defaultText, type TopicConfigs } from '../../internal-topics/placement/
  * `message.timestamp.type=LogAppendTime`. The log then replaces the timestamps of the records,
  * although the topic's own configs do not show that.
  */
-export function defaultNotes(configs: TopicConfigs): readonly string[] {
+export function logAppendTimeNotes(configs: TopicConfigs): readonly string[] {
   return configs
     .from('broker', 'cluster')
     .filter(({ name, value }) => name === 'message.timestamp.type' && value === 'LogAppendTime')

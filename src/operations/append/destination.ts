@@ -1,19 +1,19 @@
 /** The places to which `append`, `import` and `copy` can write, and the way into those on disk. */
 import { dirname } from 'node:path'
-import type { ClusterOptions } from '../../client/cluster.ts'
+import type { ClusterClientOptions } from '../../client/cluster.ts'
 import { redpandaNote } from '../../sources/locate/below.ts'
 import type { AppendContext } from './context.ts'
 import { isDryRun } from './dry-run.ts'
-import { appendToFolder, type FolderAppendOptions } from './folder.ts'
+import { appendToPartitionDir, type PartitionAppendOptions } from './folder.ts'
 import type { PartitionChooser } from './partition-chooser.ts'
 import { RetentionError } from './retention-limits.ts'
-import { appendToRoot, type PartitionCount, type RootAppendOptions } from './root.ts'
-import type { AppendedTotals, AppendOutcome, FeedPreview, RecordFeed } from './sink.ts'
+import { appendToLogDir, type PartitionCount, type LogDirAppendOptions } from './root.ts'
+import type { AppendedTotals, FeedOutcome, FeedPreview, RecordFeed } from './sink.ts'
 import { hasStoredLimit } from './stored-retention.ts'
 import { allOrNothing } from './take-back.ts'
 
 /** A topic of a running cluster, or one of its partitions. */
-interface ClusterPartitions extends ClusterOptions {
+interface ClusterPartitions extends ClusterClientOptions {
   readonly topic: string
   readonly partition: number | undefined
 }
@@ -22,13 +22,13 @@ interface ClusterPartitions extends ClusterOptions {
 export type DiskDestination =
   | { readonly kind: 'folder'; readonly dir: string }
   /** Without a topic, each record goes to the partition that it was exported from. */
-  | { readonly kind: 'root'; readonly root: string; readonly topic: string | undefined }
+  | { readonly kind: 'root'; readonly logDir: string; readonly topic: string | undefined }
 
 export type Destination =
   | DiskDestination
   | { readonly kind: 'cluster'; readonly cluster: ClusterPartitions }
 
-export interface DiskAppendOptions extends Omit<RootAppendOptions, 'onNote'>, PartitionCount {
+export interface DiskAppendOptions extends Omit<LogDirAppendOptions, 'onNote'>, PartitionCount {
   readonly chooser: PartitionChooser
   /**
    * Makes the append all or nothing. The text goes into the rollback journal, so that a second run
@@ -48,20 +48,20 @@ export async function appendToDisk(
   given: DiskAppendOptions,
   feed: RecordFeed,
   context: AppendContext,
-): Promise<AppendOutcome<AppendedTotals>> {
+): Promise<FeedOutcome<AppendedTotals>> {
   const { partitions, defaultPartitions, chooser, journalKey, rehearsal, ...options } = given
   beforeFirstWrite(target, context)
   const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
   const all = { ...options, onNote: (text: string) => context.onNote(prefix + text) }
   const append = (
-    writing: RootAppendOptions,
+    writing: LogDirAppendOptions,
     records = feed,
-  ): Promise<AppendOutcome<AppendedTotals>> => {
-    if (target.kind === 'folder') return appendToFolder(target.dir, writing, records)
-    const { root, topic } = target
+  ): Promise<FeedOutcome<AppendedTotals>> => {
+    if (target.kind === 'folder') return appendToPartitionDir(target.dir, writing, records)
+    const { logDir, topic } = target
     const destination =
       topic === undefined ? 'as-exported' : { topic, partitions, defaultPartitions, chooser }
-    return appendToRoot(root, destination, writing, records)
+    return appendToLogDir(logDir, destination, writing, records)
   }
   if (rehearsal !== undefined && options.acceptLoss !== true && hasStoredLimit(target)) {
     const quiet = {
@@ -74,12 +74,14 @@ export async function appendToDisk(
     if (failure instanceof RetentionError) throw failure
   }
   if (journalKey === undefined || isDryRun(options)) return append(all)
-  return allOrNothing(target, journalKey, all, (listed) => append({ ...all, fs: listed, listed }))
+  return allOrNothing(target, journalKey, all, (journal) =>
+    append({ ...all, fs: journal, journal }),
+  )
 }
 
 /** Prints a note if the directory is one of Redpanda, whose files differ, and defers signals. */
 export function beforeFirstWrite(target: DiskDestination, context: AppendContext): void {
-  const note = redpandaNote(target.kind === 'root' ? target.root : dirname(target.dir))
+  const note = redpandaNote(target.kind === 'root' ? target.logDir : dirname(target.dir))
   if (note !== undefined) context.onNote(note)
   context.deferSignals()
 }
@@ -87,13 +89,13 @@ export function beforeFirstWrite(target: DiskDestination, context: AppendContext
 /** Picks the options of an append that also apply to the producer for a cluster's topic. */
 export function producerOptionsOf(
   { partition }: ClusterPartitions,
-  { batchBytes, compressionType, acceptLoss = false }: Omit<FolderAppendOptions, 'onNote'>,
+  { batchBytes, compressionType, acceptLoss = false }: Omit<PartitionAppendOptions, 'onNote'>,
   chooser: PartitionChooser,
 ): ProducerOptions {
   return { partition, chooser, batchBytes, compressionType, acceptLoss }
 }
 
-interface ProducerOptions extends Pick<FolderAppendOptions, 'batchBytes' | 'compressionType'> {
+interface ProducerOptions extends Pick<PartitionAppendOptions, 'batchBytes' | 'compressionType'> {
   readonly partition: number | undefined
   readonly chooser: PartitionChooser
   readonly acceptLoss: boolean

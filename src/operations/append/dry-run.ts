@@ -27,7 +27,7 @@ export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): bool
 }
 
 /** Reads all records of a feed without appending them, and returns their number. */
-export async function countRecords(feed: RecordFeed): Promise<number> {
+export async function countFeedRecords(feed: RecordFeed): Promise<number> {
   let count = 0
   await walkFeed(feed, ({ start, end }) => void (count += end - start))
   return count

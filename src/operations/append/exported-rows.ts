@@ -6,7 +6,7 @@
 import { memoized } from '../../base/collections/memoized.ts'
 import type { InputPlace } from '../../records/input-place.ts'
 import { type InputRows, type InputTable, KEY } from '../../records/input-table.ts'
-import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
+import { parsePartitionDir, type TopicPartition } from '../../storage/index.ts'
 import { HASH_NAMES, type HashName, KEY_HASHES } from './key-hashes.ts'
 
 /**
@@ -28,7 +28,7 @@ export type OriginOf = (table: InputTable, row: number) => TopicPartition | unde
  * compared by identity and used as keys of a map.
  */
 export function originFinder(): OriginOf {
-  const parse = memoized(parsePartitionFolder)
+  const parse = memoized(parsePartitionDir)
   let lastName: string | undefined
   let last: TopicPartition | undefined
   return (table, row) => {
@@ -49,7 +49,7 @@ export function hashOfRow(name: HashName, table: InputTable, row: number): numbe
  * explain where their keys were. It stores the hashes of only a few keys, so its memory does not
  * grow with the number of rows.
  */
-export class ExportedRows {
+export class RowOrigins {
   /** For each origin, the location of its first row in the input. */
   readonly firstRows = new Map<TopicPartition, InputPlace>()
   /** The location of the first row that names no partition, or undefined if all rows name one. */

@@ -8,7 +8,7 @@ import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
 import type { EncodeRows, RecordEncoding } from '../../formats/encode/record-encoding.ts'
 import { isSlower } from '../../formats/input/is-slower.ts'
-import { type RecordGroups, withFirst } from '../../formats/input/record.ts'
+import { type RecordGroups, peekFirst } from '../../formats/input/record.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import { type ThroughputLimit, whenDue } from './throughput.ts'
@@ -76,10 +76,10 @@ export async function recordFeed(input: RecordGroups, options: FeedOptions): Pro
   let groups = untilAborted(input, signal)
   if (encoding?.registers === true) {
     try {
-      const { first, groups: all } = await withFirst(groups)
+      const { first, groups: all } = await peekFirst(groups)
       groups = all
       if (first !== undefined) {
-        completing(options)(first)
+        defaultsApplier(options)(first)
         encoding.check(first)
       }
     } catch (error) {
@@ -98,7 +98,7 @@ function feedOf(
   options: FeedOptions,
 ): RecordFeed {
   const { lingerMs, limit } = options
-  const complete = completing(options)
+  const applyDefaults = defaultsApplier(options)
   let isUnitNoted = false
   const add = (sink: RecordSink, rows: InputRows): void => {
     const found = isUnitNoted || rows.table.isUniform ? undefined : findSeconds(rows)
@@ -114,8 +114,8 @@ function feedOf(
   return async (sink) => {
     const { appendReady, groups: arriving } =
       limit === undefined
-        ? appending(groups, sink, lingerMs)
-        : appending(whenDue(groups, limit), sink, Math.max(lingerMs ?? 0, DUE_LINGER_MS))
+        ? scheduleAppends(groups, sink, lingerMs)
+        : scheduleAppends(whenDue(groups, limit), sink, Math.max(lingerMs ?? 0, DUE_LINGER_MS))
     try {
       for await (const group of arriving) {
         // The whole group gets one timestamp, because reading the clock for each line took longer
@@ -123,7 +123,7 @@ function feedOf(
         const arrivedAt = options.now()
         for (const rows of group) {
           rows.table.defaultTimestamp = arrivedAt
-          complete(rows)
+          applyDefaults(rows)
           if (encode === undefined) add(sink, rows)
           else for (const encoded of encode(rows)) add(sink, encoded)
         }
@@ -158,7 +158,7 @@ function findSeconds({
  * Returns a function that applies the options to rows in place: it adds the headers and the default
  * key, drops timestamps, and turns empty fields into null.
  */
-function completing({
+function defaultsApplier({
   headers = [],
   key,
   emptyAsNull = false,
@@ -183,7 +183,7 @@ function completing({
  * Returns the groups, wrapped so that a pause of the input triggers an append, and the function to
  * call after each group.
  */
-function appending(
+function scheduleAppends(
   input: RecordGroups,
   sink: RecordSink,
   lingerMs: number | undefined,

@@ -18,22 +18,22 @@ import {
   diskFileSystem,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  type ListedAppend,
+  type JournaledAppend,
   type Log,
   nextSequenceOf,
   type PartitionWriter,
-  type RootSession,
+  type LogDirSession,
   SyncError,
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
-import { FolderGrowth, type FolderGrowthOptions } from './batch-growth.ts'
-import { defaultNotes } from './default-notes.ts'
+import { BatchGrowth, type BatchGrowthOptions } from './batch-growth.ts'
+import { logAppendTimeNotes } from './default-notes.ts'
 import { isDryRun } from './dry-run.ts'
 import { type LeaderOptions, openAsLeader } from './leader.ts'
-import type { AppendOutcome } from './sink.ts'
+import type { FeedOutcome } from './sink.ts'
 import { appenderOf, type StoredRetentionOptions } from './stored-retention.ts'
-import { takeBack } from './take-back.ts'
+import { rollBackRecords } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLayout, NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
@@ -59,7 +59,7 @@ export interface AppendProducer {
   readonly end?: 'COMMIT' | 'ABORT' | undefined
 }
 
-export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentionOptions {
+export interface PartitionAppendOptions extends BatchGrowthOptions, StoredRetentionOptions {
   /**
    * The name of the command, which is recorded in the backup if opening a damaged log truncates it.
    */
@@ -100,7 +100,7 @@ export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentio
    * Decides the sizes of the batches. All partitions of one command share it, and by default this
    * partition gets its own.
    */
-  readonly growth?: FolderGrowth | undefined
+  readonly growth?: BatchGrowth | undefined
   readonly compressionType: CompressionType
   readonly producer?: AppendProducer | undefined
   readonly fsync: 'never' | 'batch' | 'end'
@@ -109,7 +109,7 @@ export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentio
    * (storage/opening/unfinished.ts). It must also be passed as `fs`. Without a journal, the records
    * before a failure stay in the log.
    */
-  readonly listed?: ListedAppend | undefined
+  readonly journal?: JournaledAppend | undefined
   /**
    * Whether the user can give the same input again. If so, a failed sync removes all records of
    * this append, and not only those that were not synced yet.
@@ -131,7 +131,7 @@ export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentio
  * Adds all records or batches of an input to the appender of an open log. An error that it throws
  * ends the append.
  */
-export type FolderFeed = (appender: BatchAppender, log: Log) => Promise<void>
+export type PartitionFeed = (appender: BatchAppender, log: Log) => Promise<void>
 
 /**
  * Appends the records of `feed` to a partition directory, as its leader would. A missing directory
@@ -142,22 +142,22 @@ export type FolderFeed = (appender: BatchAppender, log: Log) => Promise<void>
  * records that stay. This throws the errors of opening the log, and InvalidArgumentError for a
  * leader epoch below the latest.
  */
-export async function appendToFolder(
+export async function appendToPartitionDir(
   dir: string,
-  options: FolderAppendOptions,
-  feed: FolderFeed,
-): Promise<AppendOutcome<AppendTotals>> {
-  const folder = FolderAppender.open(dir, pooled(options))
+  options: PartitionAppendOptions,
+  feed: PartitionFeed,
+): Promise<FeedOutcome<AppendTotals>> {
+  const partition = PartitionAppender.open(dir, withDescriptorPool(options))
   let failure: unknown
   try {
-    await feed(folder.appender, folder.log)
+    await feed(partition.appender, partition.log)
   } catch (error) {
     failure = error
   }
-  await folder.log.syncing
-  const outcome = folder.end(failure)
+  await partition.log.syncing
+  const outcome = partition.end(failure)
   return outcome.failure instanceof SyncError
-    ? { ...outcome, totals: folder.cutUnacknowledged(outcome.totals) }
+    ? { ...outcome, totals: partition.cutUnacknowledged(outcome.totals) }
     : outcome
 }
 
@@ -166,7 +166,7 @@ export async function appendToFolder(
  * command. The pool also starts syncs in the background, so that the disk writes while the command
  * still encodes. A dry run gets no pool.
  */
-export function pooled(options: FolderAppendOptions): FolderAppendOptions {
+export function withDescriptorPool(options: PartitionAppendOptions): PartitionAppendOptions {
   if (isDryRun(options)) return options
   const { fs = diskFileSystem, fsync } = options
   const earlySyncBytes = fsync === 'end' ? EARLY_SYNC_BYTES : Infinity
@@ -177,11 +177,11 @@ export function pooled(options: FolderAppendOptions): FolderAppendOptions {
  * A partition directory that is open for an append, with its log and the appender for its records.
  * The caller must await `log.syncing`, and then call {@link end}.
  */
-export class FolderAppender {
+export class PartitionAppender {
   readonly log: Log
   readonly appender: BatchAppender
   readonly #writer: PartitionWriter
-  readonly #options: FolderAppendOptions
+  readonly #options: PartitionAppendOptions
   readonly #isOnlyReplica: boolean
   /**
    * If a sync fails, the records from this offset on are removed. It begins as the log end offset,
@@ -193,7 +193,7 @@ export class FolderAppender {
     writer: PartitionWriter,
     node: NodeLayout | undefined,
     latestEpoch: number,
-    options: FolderAppendOptions,
+    options: PartitionAppendOptions,
     isOnlyReplica: boolean,
   ) {
     this.#isOnlyReplica = isOnlyReplica
@@ -219,21 +219,24 @@ export class FolderAppender {
    */
   static open(
     dir: string,
-    options: FolderAppendOptions,
-    rootSession?: RootSession,
+    options: PartitionAppendOptions,
+    logDirSession?: LogDirSession,
     isFirst = true,
     nodes?: NodeLookup,
-  ): FolderAppender {
-    const opening = { ...leaderOptionsOf(options, rootSession), checked: options.checked }
+  ): PartitionAppender {
+    const opening = { ...leaderOptionsOf(options, logDirSession), checked: options.checked }
     const { writer, place, settings, latestEpoch, isOnlyReplica } = openAsLeader(
       dir,
       opening,
       nodes,
     )
     const { log } = writer
-    options.listed?.willContinue(log)
+    options.journal?.willContinue(log)
     if (isFirst)
-      for (const text of [...defaultNotes(settings.configs), ...unenforcedNotes(settings.configs)])
+      for (const text of [
+        ...logAppendTimeNotes(settings.configs),
+        ...unenforcedNotes(settings.configs),
+      ])
         options.onNote(text)
     for (const { message, file } of log.loadFindings) {
       options.onNote(`${basename(file)}: ${message}`)
@@ -244,10 +247,16 @@ export class FolderAppender {
       if (!isDryRun(options)) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
-      const folder = new FolderAppender(writer, place.node, latestEpoch, options, isOnlyReplica)
+      const partition = new PartitionAppender(
+        writer,
+        place.node,
+        latestEpoch,
+        options,
+        isOnlyReplica,
+      )
       const above = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
       if (above !== undefined) options.onNote(`${above.message}; ${above.hint}`)
-      return folder
+      return partition
     } catch (error) {
       writer.discard()
       throw error
@@ -260,7 +269,7 @@ export class FolderAppender {
    * outcome, and not thrown.
    * @param failure the error that ended the append early, if any
    */
-  end(failure?: unknown): AppendOutcome<AppendTotals> {
+  end(failure?: unknown): FeedOutcome<AppendTotals> {
     const { fsync } = this.#options
     const writer = this.#writer
     let problem = failure
@@ -273,8 +282,8 @@ export class FolderAppender {
     if (this.#options.isRepeatable !== true)
       this.#keptEnd = highest(this.#keptEnd, this.log.recoveryPoint)
     try {
-      if (problem !== undefined && this.#options.listed !== undefined)
-        totals = takeBack(this.log, totals)
+      if (problem !== undefined && this.#options.journal !== undefined)
+        totals = rollBackRecords(this.log, totals)
       if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {
@@ -291,8 +300,8 @@ export class FolderAppender {
    */
   cutUnacknowledged(totals: AppendTotals): AppendTotals {
     const options = { ...this.#options, acceptLoss: false, verifiedLogs: undefined, onNote() {} }
-    const { fs = diskFileSystem, listed } = options
-    if (listed !== undefined || !fs.exists(this.log.dir)) return totals
+    const { fs = diskFileSystem, journal } = options
+    if (journal !== undefined || !fs.exists(this.log.dir)) return totals
     let left = totals
     try {
       const { writer } = openAsLeader(this.log.dir, leaderOptionsOf(options, undefined))
@@ -301,7 +310,7 @@ export class FolderAppender {
         // If another writer has appended meanwhile, the log is left alone, so that its records are
         // not removed.
         if (log.logEndOffset <= totals.logEndOffset) {
-          left = takeBack(log, totals, this.#keptEnd)
+          left = rollBackRecords(log, totals, this.#keptEnd)
         }
       } finally {
         writer.close({ flush: true, isOnlyReplica: this.#isOnlyReplica })
@@ -316,8 +325,8 @@ export class FolderAppender {
 }
 
 export function leaderOptionsOf(
-  options: FolderAppendOptions,
-  rootSession: RootSession | undefined,
+  options: PartitionAppendOptions,
+  logDirSession: LogDirSession | undefined,
 ): LeaderOptions {
   return {
     writer: 'command',
@@ -331,16 +340,16 @@ export function leaderOptionsOf(
     keepCutsFor: options.command,
     acceptLoss: options.acceptLoss,
     verifiedLogs: options.verifiedLogs,
-    rootSession,
+    logDirSession,
   }
 }
 
 function appenderOptions(
   log: Log,
   latestEpoch: number,
-  options: FolderAppendOptions,
+  options: PartitionAppendOptions,
 ): ConstructorParameters<typeof BatchAppender>[1] {
-  const { producer, growth = new FolderGrowth(options), maxDecompressedBytes = Infinity } = options
+  const { producer, growth = new BatchGrowth(options), maxDecompressedBytes = Infinity } = options
   const { maxMessageBytes, segmentBytes } = log.config
   return {
     leaderEpoch: leaderEpochOf(log, latestEpoch, options),
@@ -361,7 +370,7 @@ function appenderOptions(
 function leaderEpochOf(
   log: Log,
   latest: number,
-  { leaderEpoch, allowLowerEpoch }: FolderAppendOptions,
+  { leaderEpoch, allowLowerEpoch }: PartitionAppendOptions,
 ): number {
   const wanted = leaderEpoch ?? latest
   if (wanted >= latest || allowLowerEpoch === true) return wanted
@@ -374,7 +383,7 @@ function leaderEpochOf(
   )
 }
 
-function endTransaction(appender: BatchAppender, log: Log, options: FolderAppendOptions): void {
+function endTransaction(appender: BatchAppender, log: Log, options: PartitionAppendOptions): void {
   const { producer, now } = options
   if (producer?.end === undefined) return
   appender.flush()

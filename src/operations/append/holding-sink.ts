@@ -8,7 +8,7 @@ import type { InputRecord, InputRows } from '../../records/input-table.ts'
 import type { RecordSink } from './sink.ts'
 
 /** Decides which rows must wait before they enter the sink, and for what. */
-export interface Hold {
+export interface RowGate {
   /**
    * Returns the index of the first row that must wait, or `rows.end` if none must. The rows before
    * it are added to the sink.
@@ -18,7 +18,7 @@ export interface Hold {
   readonly wait: (rows: InputRows) => Promise<void>
 }
 
-interface HeldRows {
+interface BufferedRows {
   readonly records: readonly InputRecord[]
   readonly defaultTimestamp: bigint
 }
@@ -29,19 +29,19 @@ interface HeldRows {
  * awaits the gate. The rows keep their order. If the gate's `wait` rejects, the buffered rows are
  * dropped.
  */
-export class HoldingSink implements RecordSink {
+export class GatedSink implements RecordSink {
   readonly #sink: RecordSink
-  readonly #hold: Hold
-  readonly #held: HeldRows[] = []
+  readonly #gate: RowGate
+  readonly #buffered: BufferedRows[] = []
   #filler: TableFiller | undefined
 
-  constructor(sink: RecordSink, hold: Hold) {
+  constructor(sink: RecordSink, gate: RowGate) {
     this.#sink = sink
-    this.#hold = hold
+    this.#gate = gate
   }
 
   get hasPending(): boolean {
-    return this.#held.length > 0 || this.#sink.hasPending
+    return this.#buffered.length > 0 || this.#sink.hasPending
   }
 
   get usesPool(): boolean {
@@ -50,23 +50,23 @@ export class HoldingSink implements RecordSink {
 
   add(rows: InputRows): void {
     const { table, end } = rows
-    const start = this.#held.length === 0 ? this.#pass(rows) : rows.start
+    const start = this.#buffered.length === 0 ? this.#pass(rows) : rows.start
     if (start === end) return
     const records = Array.from({ length: end - start }, (_, index) => ({
       ...table.recordAt(start + index),
       place: table.placeOf(start + index),
     }))
-    this.#held.push({ records, defaultTimestamp: table.defaultTimestamp })
+    this.#buffered.push({ records, defaultTimestamp: table.defaultTimestamp })
   }
 
   appendReady(): void | Promise<void> {
-    if (this.#held.length === 0) return this.#sink.appendReady()
-    return this.#release().then(() => this.#sink.appendReady())
+    if (this.#buffered.length === 0) return this.#sink.appendReady()
+    return this.#drain().then(() => this.#sink.appendReady())
   }
 
   async flush(): Promise<void> {
     try {
-      await this.#release()
+      await this.#drain()
     } finally {
       await this.#sink.flush()
     }
@@ -77,17 +77,17 @@ export class HoldingSink implements RecordSink {
    * must.
    */
   #pass(rows: InputRows): number {
-    const end = this.#hold.firstWaiting(rows)
+    const end = this.#gate.firstWaiting(rows)
     if (end > rows.start) this.#sink.add({ ...rows, end })
     return end
   }
 
-  async #release(): Promise<void> {
-    for (const { records, defaultTimestamp } of this.#held.splice(0)) {
+  async #drain(): Promise<void> {
+    for (const { records, defaultTimestamp } of this.#buffered.splice(0)) {
       for (const { table, start, end } of (this.#filler ??= new TableFiller()).rowsOf(records)) {
         table.defaultTimestamp = defaultTimestamp
         for (let row = start; (row = this.#pass({ table, start: row, end })) < end;)
-          await this.#hold.wait({ table, start: row, end })
+          await this.#gate.wait({ table, start: row, end })
       }
     }
   }

@@ -3,7 +3,7 @@ import { memoized } from '../../base/collections/memoized.ts'
 import type { InvalidInputError } from '../../base/errors.ts'
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import type { InputRows } from '../../records/input-table.ts'
-import { partitionFolderName } from '../../storage/index.ts'
+import { partitionDirName } from '../../storage/index.ts'
 import { hashOfRow, originFinder } from './exported-rows.ts'
 import { misplacedRecord } from './partitioner.ts'
 
@@ -60,7 +60,7 @@ export class KeyOrder {
       const newest = words[at] === 0 ? time : this.#timeAt(at)
       const earlier = words[at + PARTITION] ?? 0
       if (time < newest && earlier !== from.partition) {
-        const fact = `comes from ${table.partitionOf(row)}, and would hide a newer value of its key from ${partitionFolderName(from.topic, earlier)}`
+        const fact = `comes from ${table.partitionOf(row)}, and would hide a newer value of its key from ${partitionDirName(from.topic, earlier)}`
         const place = table.placeOf(row)
         this.#conflict = (hint) => misplacedRecord(place, fact, hint)
       }

@@ -47,7 +47,7 @@ export interface KeyEvidence {
 }
 
 /** The end of a partition from which a batch is sampled: its first records or its last ones. */
-export type LogEnd = 'first' | 'last'
+export type SampledEnd = 'first' | 'last'
 
 /**
  * Collects the distinct keys of the last records in some partitions of a topic. That may not be
@@ -96,7 +96,7 @@ export class KeySample {
    * Adds the keys of a batch, and returns whether more batches from this end of the partition are
    * wanted. A damaged batch is ignored.
    */
-  add(partition: number, end: LogEnd, batch: Batch): boolean {
+  add(partition: number, end: SampledEnd, batch: Batch): boolean {
     const [keys, part] = [this.#keys[end], `${partition} ${end}`]
     let left = this.#counts.get(part) ?? this.recordsPerPartition
     ifIntact(() => {
@@ -141,7 +141,7 @@ export class KeySample {
   /**
    * Evaluates the keys of one end. If it has no keys, every hash explains it, and none is proven.
    */
-  #evidenceOf(end: LogEnd, preferred: HashName): KeyEvidence {
+  #evidenceOf(end: SampledEnd, preferred: HashName): KeyEvidence {
     const keys = newestFirst([...this.#keys[end].values()])
     const bitsPerKey = Math.log2(this.#partitions)
     const scores = [...new Set([preferred, ...HASH_NAMES])].map((name) => {

@@ -8,9 +8,9 @@ import { basename, dirname, join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
-import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import { refuseNewForeignDir } from '../../sources/locate/foreign-folder.ts'
 import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
 import {
   type ConfigProperties,
@@ -23,7 +23,7 @@ import {
   logFileName,
   offsetsOfFiles,
   parseLogConfig,
-  parsePartitionFolder,
+  parsePartitionDir,
   PartitionWriter,
   type PartitionWriterOptions,
   VerifiedLogs,
@@ -47,7 +47,7 @@ export interface LeaderOptions extends PartitionWriterOptions, Pick<PartitionDir
   readonly checked?: CheckedLeader | undefined
 }
 
-type LeaderPlan = Pick<Leader, 'place' | 'settings'> & AppendLosses
+type LeaderPlan = Pick<OpenedLeader, 'place' | 'settings'> & AppendLosses
 
 /**
  * Returns the plan that {@link ensureOpensAsLeader} has made, or undefined if the directory has
@@ -56,7 +56,7 @@ type LeaderPlan = Pick<Leader, 'place' | 'settings'> & AppendLosses
 export type CheckedLeader = () => LeaderPlan | undefined
 
 /** A partition directory that is open for appends. The caller must close its writer. */
-export interface Leader {
+export interface OpenedLeader {
   readonly writer: PartitionWriter
   readonly place: PartitionDir
   readonly settings: TopicSettings
@@ -85,7 +85,7 @@ export function openAsLeader(
   dir: string,
   options: LeaderOptions,
   nodes: NodeLookup = nodeLookup(options.fs ?? diskFileSystem),
-): Leader {
+): OpenedLeader {
   const { onNote, fs = diskFileSystem } = options
   const { place, settings, opening, notes } = options.checked?.() ?? planOf(dir, options, nodes)
   // Read the epochs before the log is opened, because opening drops an epoch that has no records
@@ -123,12 +123,12 @@ export function ensureOpensAsLeader(
   nodes: NodeLookup,
 ): CheckedLeader {
   const { fs = diskFileSystem } = options
-  const stamp = stampOf(fs, dir)
+  const fingerprint = fingerprintOf(fs, dir)
   const leader = planOf(dir, options, nodes)
   const state = leader.place.node?.viewOf(dirname(dir)).stateOf(basename(dir))
   const plan = PartitionWriter.ensureOpens(dir, leader.opening, state)
   return () =>
-    stamp !== undefined && stamp === stampOf(fs, dir)
+    fingerprint !== undefined && fingerprint === fingerprintOf(fs, dir)
       ? { ...leader, opening: { ...leader.opening, plan } }
       : undefined
 }
@@ -137,7 +137,7 @@ export function ensureOpensAsLeader(
  * Returns a fingerprint of the directory, which changes when another writer locks it or appends to
  * it. Returns undefined if the directory has no segment.
  */
-function stampOf(fs: FileSystem, dir: string): string | undefined {
+function fingerprintOf(fs: FileSystem, dir: string): string | undefined {
   const names = ifIntact(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
   const last = offsetsOfFiles(names, LOG_SUFFIX).at(-1)
   if (last === undefined) return undefined
@@ -148,8 +148,8 @@ function stampOf(fs: FileSystem, dir: string): string | undefined {
 function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderPlan {
   const { config, fs = diskFileSystem, acceptLoss = false } = options
   const isProgram = options.writer === 'program'
-  refuseNewStranger(fs, dir, undefined, nodes)
-  const place = { fs, dir, node: nodeAround(fs, dir, nodes), isCleaned: options.isCleaned }
+  refuseNewForeignDir(fs, dir, undefined, nodes)
+  const place = { fs, dir, node: nodeLayoutOf(fs, dir, nodes), isCleaned: options.isCleaned }
   refuseUnknownPartition(place, isProgram)
   const settings = topicSettings(fs, nodes)(dir, config)
   const { opening, notes } = appendLosses(place, {
@@ -170,7 +170,7 @@ function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderP
       isTiered: hasRemoteOffsets(place, config),
       alwaysRebuilds: true,
       cutsTornFirstBatch: true,
-      sharesRoot: isProgram,
+      sharesLogDir: isProgram,
       usesOwnRecoveryPoint: !acceptLoss,
       ...opening,
     },
@@ -178,7 +178,7 @@ function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderP
 }
 
 /** Matches the names of the configs by which a leader refuses a batch or recompresses it. */
-const OF_APPENDS =
+const APPEND_CONFIGS =
   /^(cleanup\.policy|compression\.type|max\.message\.bytes|segment\.bytes|message\.timestamp\..*)$/
 
 /**
@@ -187,7 +187,7 @@ const OF_APPENDS =
  * those of them that validate batches.
  */
 function leaderConfigs({ applied, withheld }: TopicSettings): ConfigProperties {
-  const limits = withheld.filter(({ name }) => OF_APPENDS.test(name))
+  const limits = withheld.filter(({ name }) => APPEND_CONFIGS.test(name))
   return { ...applied, ...Object.fromEntries(limits.map(({ name, value }) => [name, value])) }
 }
 
@@ -197,7 +197,7 @@ function leaderConfigs({ applied, withheld }: TopicSettings): ConfigProperties {
  * that the metadata log does not list gets no id, so that a single kafkats node takes it in.
  */
 function topicIdOfNew({ fs, dir, node }: PartitionDir): string | undefined {
-  const folder = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))
-  const topic = folder && node?.topic(folder.topic)
-  return folder && topic?.partitions.has(folder.partition) === true ? topic.topicId : undefined
+  const parsed = fs.exists(dir) ? undefined : parsePartitionDir(basename(dir))
+  const topic = parsed && node?.topic(parsed.topic)
+  return parsed && topic?.partitions.has(parsed.partition) === true ? topic.topicId : undefined
 }

@@ -41,13 +41,13 @@ export function appendLosses(
   const { fs, dir } = place
   if (!fs.exists(dir)) return ofMissingDirectory(place)
   const losses = new WriterLosses(place)
-  const isAsked = ({ where }: Absence): boolean => !keepsProof || where === 'end'
+  const needsConsent = ({ where }: Absence): boolean => !keepsProof || where === 'end'
   return {
     notes: losses.notes,
     opening: {
       losses: {
-        needingConsent: (tried) => losses.needingConsent(tried, isAsked),
-        giveUp: (disk) => losses.giveUp(disk, isAsked),
+        needingConsent: (tried) => losses.needingConsent(tried, needsConsent),
+        giveUp: (disk) => losses.giveUp(disk, needsConsent),
       },
       keptProof: keepsProof ? proofToKeep(place, losses.missing) : undefined,
       // A batch that a newer Kafka wrote may only look damaged. The end of such a log is therefore
@@ -62,7 +62,7 @@ function ofMissingDirectory(log: PartitionDir): AppendLosses {
   const { absence } = findLostDirectory(log) ?? {}
   if (absence === undefined) return { opening: {}, notes: [] }
   const lost = lostOffsetsOf(absence, dir)
-  const place = { root: dirname(resolve(dir)), folder: basename(dir) }
+  const place = { logDir: dirname(resolve(dir)), dirName: basename(dir) }
   const giveUp = (disk: FileSystem): void => lowerEndCheckpoints(disk, place, absence.from)
   return { opening: { losses: { needingConsent: () => [lost], giveUp } }, notes: [lost.message] }
 }

@@ -1,4 +1,4 @@
-import { HoldingSink } from './holding-sink.ts'
+import { GatedSink } from './holding-sink.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import type { ThroughputLimit } from './throughput.ts'
 
@@ -32,7 +32,7 @@ function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint):
     appendReady: flush,
     flush,
   }
-  return new HoldingSink(eager, {
+  return new GatedSink(eager, {
     firstWaiting: ({ table, start }) => {
       if (dueCount > 0) table.defaultTimestamp = now()
       const end = start + dueCount

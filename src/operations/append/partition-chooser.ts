@@ -12,9 +12,9 @@ import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
 import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
 import { InvalidLineError } from '../../formats/input/record.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
-import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
-import { ExportedRows, hashOfRow, originFinder } from './exported-rows.ts'
-import { type Hold, HoldingSink } from './holding-sink.ts'
+import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
+import { RowOrigins, hashOfRow, originFinder } from './exported-rows.ts'
+import { type RowGate, GatedSink } from './holding-sink.ts'
 import type { HashName } from './key-hashes.ts'
 import { KeyOrder } from './key-order.ts'
 import { KeySample } from './key-sample.ts'
@@ -161,14 +161,14 @@ export class PartitionChooser {
    */
   #keys: KeyRule | undefined
   /** The origins of all input rows. It is undefined until the input has been previewed. */
-  #rows: ExportedRows | undefined
+  #rows: RowOrigins | undefined
   /**
    * Whether the rows of the topic may return to their origins. It is undefined until that has been
    * decided for the whole input.
    */
   #mayReturn: boolean | undefined
   #isNoted = false
-  #ofRest: string | undefined
+  #partitionerOfRest: string | undefined
 
   constructor(options: ChooserOptions = {}) {
     this.#options = options
@@ -180,7 +180,7 @@ export class PartitionChooser {
    * run did. It is undefined if the second run needs none.
    */
   get partitionerOfRest(): string | undefined {
-    return this.#options.named?.name ?? this.#ofRest
+    return this.#options.named?.name ?? this.#partitionerOfRest
   }
 
   /**
@@ -193,7 +193,7 @@ export class PartitionChooser {
       const feed = await preview()
       if (this.#rows !== undefined) return feed
       return async (sink) => {
-        const seen = new ExportedRows()
+        const seen = new RowOrigins()
         await walkFeed(feed, (rows) => {
           seen.add(rows)
           sink.add(rows)
@@ -212,9 +212,9 @@ export class PartitionChooser {
     if (this.#options.isPipe === true || this.#options.preview === undefined) return
     if (this.#named?.name === 'exported') return this.#refuseMissingPartitions(to)
     if (this.#rows === undefined || !this.#placesByKey) return
-    const look = (): Promise<KeyRule> => this.#lookAtKeys(to, facts, [])
+    const look = (): Promise<KeyRule> => this.#sampleKeyRule(to, facts, [])
     if (this.#rows.hasKeyWithoutOrigin) this.#keys ??= await look()
-    if (this.#rows.firstRows.size > 0) await this.#judgeRows(to, look)
+    if (this.#rows.firstRows.size > 0) await this.#decideReturn(to, look)
   }
 
   /**
@@ -234,13 +234,13 @@ export class PartitionChooser {
     if (to.partitions === 1) return copied.partitions === 1
     if (this.#mayReturn !== true) return false
     // Records without a key need no look at the topic, so its failure is left to the first record that has one.
-    this.#keys ??= await this.#lookAtKeys(to, facts, []).catch(() => undefined)
+    this.#keys ??= await this.#sampleKeyRule(to, facts, []).catch(() => undefined)
     const allReturn =
       this.#keys?.isWithoutKeys === true
         ? copied.keepsPartitions === true
         : this.#keys?.explaining.length === 0
     if (!allReturn && !(await tryOut(preview, this.placing(facts)))) return false
-    this.#ofRest = 'exported'
+    this.#partitionerOfRest = 'exported'
     return true
   }
 
@@ -259,7 +259,7 @@ export class PartitionChooser {
   guardOnePartition(feed: RecordFeed): RecordFeed {
     if (this.#options.preview === undefined) return feed
     let isChecked = false
-    const hold: Hold = {
+    const gate: RowGate = {
       firstWaiting: ({ table, start, end }) => {
         if (isChecked || table.isUniform) return end
         for (let row = start; row < end; row++)
@@ -271,7 +271,7 @@ export class PartitionChooser {
         return this.checkOnePartition()
       },
     }
-    return (sink) => feed(new HoldingSink(sink, hold))
+    return (sink) => feed(new GatedSink(sink, gate))
   }
 
   /** Returns the hooks with which an appender places the records of one topic. */
@@ -286,12 +286,12 @@ export class PartitionChooser {
       guard: (sink) => {
         const destination = to
         if (destination === undefined || !this.#placesByKey) return sink
-        const look = (): Promise<KeyRule> => this.#lookAtKeys(destination, facts, appended)
-        return new HoldingSink(sink, {
+        const look = (): Promise<KeyRule> => this.#sampleKeyRule(destination, facts, appended)
+        return new GatedSink(sink, {
           firstWaiting: (rows) => this.#firstWaiting(rows, destination),
           wait: async ({ table, start }) => {
             if (this.#keys === undefined && table.hasKey(start)) this.#keys = await look()
-            else await this.#judgeRows(destination, look, this.#originOf(table, start))
+            else await this.#decideReturn(destination, look, this.#originOf(table, start))
           },
         })
       },
@@ -352,7 +352,7 @@ export class PartitionChooser {
     return byKey !== from.partition
   }
 
-  async #lookAtKeys(
+  async #sampleKeyRule(
     { topic, partitions }: Destination,
     facts: TopicFacts,
     appended: readonly number[],
@@ -379,14 +379,14 @@ export class PartitionChooser {
    * @param waiting the origin of the row that is waiting, which the preview of a pipe may not
    * include
    */
-  async #judgeRows(
+  async #decideReturn(
     to: Destination,
     look: () => Promise<KeyRule>,
     waiting?: TopicPartition,
   ): Promise<void> {
     if (this.#mayReturn !== undefined) return
     const { topic, partitions } = to
-    const rows = await this.#survey()
+    const rows = await this.#collectOrigins()
     const least = waiting?.topic === topic ? waiting.partition + 1 : 0
     const fits = Math.max(least, rows.leastCountOf(topic)) <= partitions
     const keys = rows.hasKeys ? (this.#keys ??= await look()) : undefined
@@ -405,7 +405,7 @@ export class PartitionChooser {
    * that key go to one partition (operations/append/key-order.ts).
    */
   async #refuseHiddenValues(partitions: number): Promise<void> {
-    const rows = await this.#survey()
+    const rows = await this.#collectOrigins()
     if (rows.hasOnePartitionPerKey) return
     const order = new KeyOrder()
     await this.#read(order.add)
@@ -417,16 +417,16 @@ export class PartitionChooser {
 
   async #refuseMissingPartitions(to: Destination): Promise<void> {
     if ((this.#options.copied?.partitions ?? Infinity) <= to.partitions) return
-    const { firstRows, firstWithoutOrigin } = await this.#survey()
+    const { firstRows, firstWithoutOrigin } = await this.#collectOrigins()
     if (firstWithoutOrigin !== undefined) throw missingPartition(firstWithoutOrigin, undefined, to)
     for (const [{ topic, partition }, place] of firstRows) {
       if (partition >= to.partitions)
-        throw missingPartition(place, partitionFolderName(topic, partition), to)
+        throw missingPartition(place, partitionDirName(topic, partition), to)
     }
   }
 
-  async #survey(): Promise<ExportedRows> {
-    if (this.#rows === undefined) await this.#read((this.#rows = new ExportedRows()).add)
+  async #collectOrigins(): Promise<RowOrigins> {
+    if (this.#rows === undefined) await this.#read((this.#rows = new RowOrigins()).add)
     return this.#rows
   }
 
@@ -478,7 +478,7 @@ export class PartitionChooser {
       // A copy into a topic without keys places records by their keys, to bring those of one key
       // together, unless it keeps partitions. A second run for the rest would find keys in the
       // topic and decide otherwise, so remember the choice for it.
-      this.#ofRest = copied.keepsPartitions === true ? 'exported' : keys.hash
+      this.#partitionerOfRest = copied.keepsPartitions === true ? 'exported' : keys.hash
       return copied.keepsPartitions === true
     }
     if (keys.explaining.length === 0) return true

@@ -8,8 +8,8 @@ import { pathToFileURL } from 'node:url'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, InvalidConfigError, InvalidInputError } from '../../base/errors.ts'
 import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
-import { type InputPlace, placeText } from '../../records/input-place.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { type InputPlace, inputPlaceText } from '../../records/input-place.ts'
+import { parsePartitionDir } from '../../storage/index.ts'
 import { type Headers, type InputTable, KEY } from '../../records/input-table.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { nameLike } from '../../base/text/name-like.ts'
@@ -214,7 +214,7 @@ function hashing(name: HashName, options: PartitionerOptions, hashesNull: boolea
 }
 
 function exportedPartitioner(options: PartitionerOptions): Partitioner {
-  const numberOf = memoized((name: string) => parsePartitionFolder(name)?.partition ?? Infinity)
+  const numberOf = memoized((name: string) => parsePartitionDir(name)?.partition ?? Infinity)
   return {
     partitionFor: (table, row) => {
       const from = table.partitionOf(row)
@@ -243,7 +243,7 @@ export function missingPartition(
 }
 
 export function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
-  const where = placeText(place)
+  const where = inputPlaceText(place)
   const message = where === '' ? `a record ${fact}` : `${where}: the record ${fact}`
   return new InvalidInputError(message, { file: place.file, hint })
 }

@@ -10,7 +10,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   hasPolicy,
   isSameConfig,
-  RETENTION,
+  RETENTION_CONFIGS,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
@@ -24,7 +24,7 @@ const DAY_MS = 86_400_000n
 const SHORTEST_RETENTION_MS = 3_600_000n
 
 /** The two properties of some records by which retention deletes them: their age and their size. */
-export interface Extent {
+export interface AgeAndSize {
   /**
    * The oldest timestamp among the records, or `MAX_INT64` if none has one. Only a record's own
    * timestamp counts, and not the default one, which is the present or a time that the user has
@@ -35,7 +35,7 @@ export interface Extent {
   readonly bytes: number
 }
 
-export function extentOf({ table, start, end }: InputRows): Extent {
+export function ageAndSizeOf({ table, start, end }: InputRows): AgeAndSize {
   let [oldestTime, bytes] = [MAX_INT64, 0]
   for (let row = start; row < end; row++) {
     const time = table.timestampOf(row)
@@ -161,7 +161,7 @@ export class RetentionLimits {
    * Returns the limit by age or by size that the records exceed, or undefined. Pass each record
    * only once, because its bytes are counted.
    */
-  findExcess({ oldestTime, bytes }: Extent): Excess | undefined {
+  findExcess({ oldestTime, bytes }: AgeAndSize): Excess | undefined {
     return oldestTime < this.oldBefore ? this.excessOfOld(oldestTime) : this.findTooMany(bytes)
   }
 
@@ -192,7 +192,7 @@ export class RetentionLimits {
  * Returns the retention limits among a topic's configs. A topic that is only compacted has none.
  */
 export function retentionIn(configs: ConfigProperties = {}): ConfigProperties {
-  const names = hasPolicy(configs, 'delete') ? RETENTION : []
+  const names = hasPolicy(configs, 'delete') ? RETENTION_CONFIGS : []
   return Object.fromEntries(Object.entries(configs).filter(([name]) => names.includes(name)))
 }
 
@@ -203,7 +203,8 @@ export function retentionIn(configs: ConfigProperties = {}): ConfigProperties {
 export function acceptedLimits(given: ConfigProperties, configs: ConfigProperties): string[] {
   return Object.entries(given)
     .filter(
-      ([name, value]) => RETENTION.includes(name) && isSameConfig(value, configs[name] ?? value),
+      ([name, value]) =>
+        RETENTION_CONFIGS.includes(name) && isSameConfig(value, configs[name] ?? value),
     )
     .map(([name]) => name)
 }

@@ -13,27 +13,32 @@ import {
   type AppendTotals,
   diskFileSystem,
   holdsSegments,
-  isDataRoot,
-  isLivePartitionFolder,
+  isLogDir,
+  isLivePartitionDir,
   isValidTopicName,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_LOCK_NAME,
-  partitionFolderName,
+  partitionDirName,
   refuseOtherCase,
   refuseUnfinished,
-  RootSession,
+  LogDirSession,
   SyncError,
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
-import { DEFAULT_BATCH_BYTES, FolderGrowth } from './batch-growth.ts'
+import { DEFAULT_BATCH_BYTES, BatchGrowth } from './batch-growth.ts'
 import { isDryRun } from './dry-run.ts'
-import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
+import {
+  PartitionAppender,
+  type PartitionAppendOptions,
+  leaderOptionsOf,
+  withDescriptorPool,
+} from './folder.ts'
 import { type CheckedLeader, ensureOpensAsLeader } from './leader.ts'
 import type { PartitionChooser } from './partition-chooser.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
-  type AppendOutcome,
+  type FeedOutcome,
   type FeedPreview,
   type PartitionTotals,
   type RecordFeed,
@@ -41,9 +46,9 @@ import {
   walkFeed,
   withCreation,
 } from './sink.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 
 export interface PartitionCount {
   /**
@@ -59,13 +64,13 @@ export interface PartitionCount {
 }
 
 /** The way in which an append to a log directory routes its records. */
-export type RootDestination =
+export type LogDirDestination =
   /** The records go to the partitions of one topic, as the chooser decides. */
   | (PartitionCount & { readonly topic: string; readonly chooser: PartitionChooser })
   /** Each record goes to the partition that it was exported from. */
   | 'as-exported'
 
-export interface RootAppendOptions extends FolderAppendOptions {
+export interface LogDirAppendOptions extends PartitionAppendOptions {
   /**
    * The input, if it is a file that can be read twice. For `as-exported`, all partitions that it
    * names are then checked before the first one is changed.
@@ -89,16 +94,16 @@ const BYTES_PER_CHECK = 256 * 1024
  *
  * Throws InvalidArgumentError for a number of partitions that the topic cannot have.
  */
-export async function appendToRoot(
+export async function appendToLogDir(
   path: string,
-  destination: RootDestination,
-  options: RootAppendOptions,
+  destination: LogDirDestination,
+  options: LogDirAppendOptions,
   feed: RecordFeed,
-): Promise<AppendOutcome<readonly PartitionTotals[]>> {
-  const root = resolve(path)
+): Promise<FeedOutcome<readonly PartitionTotals[]>> {
+  const logDir = resolve(path)
   const isExported = destination === 'as-exported'
-  const stored = isExported ? [] : storedPartitions(root, destination.topic)
-  const known = isExported ? 0 : partitionCount(root, destination, stored)
+  const stored = isExported ? [] : storedPartitions(logDir, destination.topic)
+  const known = isExported ? 0 : partitionCount(logDir, destination, stored)
   const isDefaulted = !isExported && known === 0
   const partitions = isDefaulted ? ((await destination.defaultPartitions?.()) ?? 1) : known
   const placing = isExported
@@ -106,16 +111,16 @@ export async function appendToRoot(
     : destination.chooser.placing({
         isNew: stored.length === 0,
         sampleKeys: async (search) =>
-          (await import('./stored-keys.ts')).sampleStoredKeys(root, search),
+          (await import('./stored-keys.ts')).sampleStoredKeys(logDir, search),
       })
-  const folderOf =
+  const route =
     isExported || placing === undefined
-      ? exportedName(root, options.onNote)
-      : chosenName(destination.topic, partitions, placing.partitioner, options)
-  const session = isDataRoot(diskFileSystem, root)
-    ? RootSession.prepare(options.fs ?? diskFileSystem, root, options)
+      ? routeAsExported(logDir, options.onNote)
+      : routeByPartitioner(destination.topic, partitions, placing.partitioner, options)
+  const session = isLogDir(diskFileSystem, logDir)
+    ? LogDirSession.prepare(options.fs ?? diskFileSystem, logDir, options)
     : undefined
-  const sink = new RootSink(root, folderOf, options, session)
+  const sink = new LogDirSink(logDir, route, options, session)
   try {
     if (!isExported) sink.create(destination.topic, partitions)
     else if (options.file !== undefined) await sink.check(options.file)
@@ -133,10 +138,10 @@ export async function appendToRoot(
  * Returns the name of the partition directory for a row, or undefined if the row is left out.
  * @param opened the partitions that are open so far, by name
  */
-type FolderOf = (
+type RowRouter = (
   table: InputTable,
   row: number,
-  opened: ReadonlyMap<string, FolderAppender>,
+  opened: ReadonlyMap<string, PartitionAppender>,
 ) => string | undefined
 
 /**
@@ -144,20 +149,20 @@ type FolderOf = (
  * log is useless without its cluster's elections and snapshots, and would keep brokers from
  * starting on the directory.
  */
-function exportedName(root: string, onNote: (text: string) => void): FolderOf {
+function routeAsExported(logDir: string, onNote: (text: string) => void): RowRouter {
   let isNoted = false
   let checked: string | undefined
   return (table, row) => {
     const from = table.partitionOf(row)
-    if (from === METADATA_FOLDER) {
+    if (from === METADATA_DIR_NAME) {
       if (!isNoted)
-        onNote(`the records of ${METADATA_FOLDER} are left out: they describe another cluster`)
+        onNote(`the records of ${METADATA_DIR_NAME} are left out: they describe another cluster`)
       isNoted = true
       return undefined
     }
-    if (from !== undefined && (from === checked || isLivePartitionFolder(from)))
+    if (from !== undefined && (from === checked || isLivePartitionDir(from)))
       return (checked = from)
-    if (from === undefined) throw unnamedPartition(root)
+    if (from === undefined) throw unnamedPartition(logDir)
     throw new InvalidArgumentError(`"${from}" is not the name of a partition`, {
       hint: 'give --topic for a log directory, or the directory of one partition',
     })
@@ -168,31 +173,31 @@ function exportedName(root: string, onNote: (text: string) => void): FolderOf {
  * Returns the error for records that name no partition. If the directory has no partitions, the
  * user has probably meant a partition directory and misspelt its name.
  */
-function unnamedPartition(root: string): InvalidArgumentError {
-  const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
-  if (isDataRoot(diskFileSystem, root) || names.some(isLivePartitionFolder)) {
+function unnamedPartition(logDir: string): InvalidArgumentError {
+  const names = diskFileSystem.exists(logDir) ? partitionDirsIn(diskFileSystem, logDir) : []
+  if (isLogDir(diskFileSystem, logDir) || names.some(isLivePartitionDir)) {
     return new InvalidArgumentError(
-      `the records do not say which partition of ${root} they came from`,
-      { file: root, hint: 'give --topic, or the directory of one partition' },
+      `the records do not say which partition of ${logDir} they came from`,
+      { file: logDir, hint: 'give --topic, or the directory of one partition' },
     )
   }
   return new InvalidArgumentError(
-    `${root} is not named like a partition directory, such as orders-0`,
-    { file: root, hint: `is ${join(dirname(root), partitionNameFor(root))} meant?` },
+    `${logDir} is not named like a partition directory, such as orders-0`,
+    { file: logDir, hint: `is ${join(dirname(logDir), partitionNameFor(logDir))} meant?` },
   )
 }
 
 /** Returns the router for the partitions of one topic, which asks a partitioner. */
-function chosenName(
+function routeByPartitioner(
   topic: string,
   partitions: number,
   create: PartitionerFactory,
-  { batchBytes = DEFAULT_BATCH_BYTES }: FolderAppendOptions,
-): FolderOf {
+  { batchBytes = DEFAULT_BATCH_BYTES }: PartitionAppendOptions,
+): RowRouter {
   const partitioner = create({ topic, partitions, batchBytes })
   const names: string[] = []
   const nameOf = (partition: number): string =>
-    (names[partition] ??= partitionFolderName(topic, partition))
+    (names[partition] ??= partitionDirName(topic, partition))
   return (table, row, opened) =>
     nameOf(
       partitioner.partitionFor(
@@ -204,12 +209,12 @@ function chosenName(
 }
 
 /** Returns the numbers of the partitions of a topic that the directory holds. */
-function storedPartitions(root: string, topic: string): number[] {
-  const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
+function storedPartitions(logDir: string, topic: string): number[] {
+  const names = diskFileSystem.exists(logDir) ? partitionDirsIn(diskFileSystem, logDir) : []
   return names
-    .map((name) => parsePartitionFolder(name))
-    .filter((folder) => folder?.topic === topic && folder.suffix === undefined)
-    .map((folder) => folder?.partition ?? 0)
+    .map((name) => parsePartitionDir(name))
+    .filter((parsed) => parsed?.topic === topic && parsed.suffix === undefined)
+    .map((parsed) => parsed?.partition ?? 0)
 }
 
 /**
@@ -218,26 +223,26 @@ function storedPartitions(root: string, topic: string): number[] {
  * @param numbers the numbers of the topic's partitions in this directory
  */
 function partitionCount(
-  root: string,
-  { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
+  logDir: string,
+  { topic, partitions }: Exclude<LogDirDestination, 'as-exported'>,
   numbers: readonly number[],
 ): number {
   if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
   // The metadata log also counts the partitions on other disks and brokers. Without those, keys
   // would hash to the wrong partitions.
-  const known = new NodeLayout([root], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
+  const known = new NodeLayout([logDir], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
   const count = Math.max(known - 1, ...numbers) + 1
   // A directory name such as log-20260104 looks like the last of millions of partitions.
   if (count - Math.max(known, numbers.length) > MAX_NEW_PARTITIONS) {
-    const last = partitionFolderName(topic, count - 1)
+    const last = partitionDirName(topic, count - 1)
     throw new InvalidArgumentError(
-      `${topic} would need more than ${MAX_NEW_PARTITIONS} new partitions, because ${root} has ${last}`,
-      { file: root, hint: 'name the directory of one partition, or another topic' },
+      `${topic} would need more than ${MAX_NEW_PARTITIONS} new partitions, because ${logDir} has ${last}`,
+      { file: logDir, hint: 'name the directory of one partition, or another topic' },
     )
   }
   if (partitions === undefined || partitions >= count) return partitions ?? count
   throw new InvalidArgumentError(`${topic} has ${count} partitions, and cannot have fewer`, {
-    file: root,
+    file: logDir,
   })
 }
 
@@ -245,27 +250,27 @@ function partitionCount(
  * Routes each row to the appender of its partition, which it opens on first use. The caller must
  * call `end`, which closes all of them.
  */
-class RootSink implements RecordSink {
-  readonly #root: string
-  readonly #folderOf: FolderOf
-  readonly #options: FolderAppendOptions
-  readonly #session: RootSession | undefined
+class LogDirSink implements RecordSink {
+  readonly #logDir: string
+  readonly #route: RowRouter
+  readonly #options: PartitionAppendOptions
+  readonly #session: LogDirSession | undefined
   readonly #nodes = nodeLookup(diskFileSystem)
-  readonly #folders = new Map<string, FolderAppender>()
+  readonly #partitions = new Map<string, PartitionAppender>()
   readonly #checked = new Map<string, CheckedLeader>()
 
   constructor(
-    root: string,
-    folderOf: FolderOf,
-    options: FolderAppendOptions,
-    session: RootSession | undefined,
+    logDir: string,
+    route: RowRouter,
+    options: PartitionAppendOptions,
+    session: LogDirSession | undefined,
   ) {
-    this.#root = root
-    this.#folderOf = folderOf
+    this.#logDir = logDir
+    this.#route = route
     this.#options = {
-      ...pooled(options),
+      ...withDescriptorPool(options),
       verifiedLogs: new VerifiedLogs(),
-      growth: new FolderGrowth(options),
+      growth: new BatchGrowth(options),
     }
     this.#session = session
   }
@@ -276,19 +281,19 @@ class RootSink implements RecordSink {
    * before the first write.
    */
   create(topic: string, partitions: number): void {
-    const names = Array.from({ length: partitions }, (_, n) => partitionFolderName(topic, n))
-    if (partitions === 1) this.#writable(partitionFolderName(topic, 0))
+    const names = Array.from({ length: partitions }, (_, n) => partitionDirName(topic, n))
+    if (partitions === 1) this.#writable(partitionDirName(topic, 0))
     // An accepted loss applies to the whole topic, so the partitions that have one are opened here,
     // whether or not they get records.
     const losing = new Set(names.filter((name) => partitions > 1 && this.#check(name) === 'loses'))
-    const missing = names.filter((name) => !diskFileSystem.exists(join(this.#root, name)))
-    if (missing.length > 1 && this.#options.listed !== undefined) {
+    const missing = names.filter((name) => !diskFileSystem.exists(join(this.#logDir, name)))
+    if (missing.length > 1 && this.#options.journal !== undefined) {
       this.#session?.lock()
-      this.#options.listed.willCreate(missing.map((name) => join(this.#root, name)))
+      this.#options.journal.willCreate(missing.map((name) => join(this.#logDir, name)))
     }
     const due = losing.union(new Set(missing))
     for (const name of names)
-      if (due.has(name) || isHalfMade(join(this.#root, name))) this.#open(name)
+      if (due.has(name) || isHalfMade(join(this.#logDir, name))) this.#open(name)
   }
 
   /**
@@ -297,13 +302,11 @@ class RootSink implements RecordSink {
    * first, since the names do not matter if all of them open.
    */
   async check({ preview, sizeInBytes }: InputFile): Promise<void> {
-    const [fs, root] = [diskFileSystem, this.#root]
-    const present = fs.exists(root)
-      ? partitionFoldersIn(fs, root).filter(isLivePartitionFolder)
-      : []
+    const [fs, logDir] = [diskFileSystem, this.#logDir]
+    const present = fs.exists(logDir) ? partitionDirsIn(fs, logDir).filter(isLivePartitionDir) : []
     const opens = (name: string): boolean => {
       try {
-        return name === METADATA_FOLDER || this.#check(name) !== undefined
+        return name === METADATA_DIR_NAME || this.#check(name) !== undefined
       } catch (error) {
         if (error instanceof KafkatsError) return false
         throw error
@@ -321,7 +324,7 @@ class RootSink implements RecordSink {
       if (!(error instanceof KafkatsError)) throw error
     }
     for (const name of named)
-      if (name !== undefined && name !== METADATA_FOLDER && isLivePartitionFolder(name))
+      if (name !== undefined && name !== METADATA_DIR_NAME && isLivePartitionDir(name))
         this.#check(name)
   }
 
@@ -345,49 +348,49 @@ class RootSink implements RecordSink {
   }
 
   #writable(name: string): string {
-    const dir = join(this.#root, name)
+    const dir = join(this.#logDir, name)
     refuseOtherCase(dir)
     refuseUnfinished(diskFileSystem, dir)
     return dir
   }
 
-  #open(name: string): FolderAppender {
-    const isFirst = this.#folders.size === 0
+  #open(name: string): PartitionAppender {
+    const isFirst = this.#partitions.size === 0
     const dir = this.#writable(name)
     const { onCreated } = this.#options
     const isNew = onCreated !== undefined && !diskFileSystem.exists(dir)
-    const folder = FolderAppender.open(
+    const opened = PartitionAppender.open(
       dir,
       { ...this.#options, checked: this.#checked.get(name) },
       this.#session,
       isFirst,
       this.#nodes,
     )
-    this.#folders.set(name, folder)
+    this.#partitions.set(name, opened)
     if (isNew) onCreated(dir)
-    return folder
+    return opened
   }
 
   get hasPending(): boolean {
-    return [...this.#folders.values()].some(({ appender }) => appender.hasPending)
+    return [...this.#partitions.values()].some(({ appender }) => appender.hasPending)
   }
 
   add({ table, start, end }: InputRows): void {
     for (let row = start; row < end; row++) {
-      const name = this.#folderOf(table, row, this.#folders)
+      const name = this.#route(table, row, this.#partitions)
       if (name === undefined) continue
-      const folder = this.#folders.get(name) ?? this.#open(name)
-      folder.appender.add({ table, start: row, end: row + 1 })
+      const opened = this.#partitions.get(name) ?? this.#open(name)
+      opened.appender.add({ table, start: row, end: row + 1 })
     }
   }
 
   appendReady(): undefined {
-    for (const { appender } of this.#folders.values()) appender.appendReady()
+    for (const { appender } of this.#partitions.values()) appender.appendReady()
     return undefined
   }
 
   flush(): undefined {
-    for (const { appender } of this.#folders.values()) appender.flush()
+    for (const { appender } of this.#partitions.values()) appender.flush()
     return undefined
   }
 
@@ -395,19 +398,21 @@ class RootSink implements RecordSink {
    * Closes all partitions, even if some of them fail, and releases the log directory. Returns the
    * totals of each partition that has kept records, and the first failure.
    */
-  async end(failure?: unknown): Promise<AppendOutcome<readonly PartitionTotals[]>> {
-    for (const { log } of this.#folders.values()) await log.syncing
+  async end(failure?: unknown): Promise<FeedOutcome<readonly PartitionTotals[]>> {
+    for (const { log } of this.#partitions.values()) await log.syncing
     let problem = failure
-    const ended: (readonly [string, FolderAppender, AppendTotals])[] = []
-    const opened = [...this.#folders]
-    const sorted = opened.toSorted(([a], [b]) => byPartition(a, b))
+    const ended: (readonly [string, PartitionAppender, AppendTotals])[] = []
+    const inOpeningOrder = [...this.#partitions]
+    const sorted = inOpeningOrder.toSorted(([a], [b]) => byPartition(a, b))
     const close = (): void => {
       // After a failure, close in the reverse order of opening. The partition that was opened first
       // may have created the parent directories of all of them, and must come last to remove those.
-      for (const [partition, folder] of failure === undefined ? sorted : opened.toReversed()) {
-        const outcome = folder.end(failure)
+      for (const [partition, opened] of failure === undefined
+        ? sorted
+        : inOpeningOrder.toReversed()) {
+        const outcome = opened.end(failure)
         problem ??= outcome.failure
-        ended.push([partition, folder, outcome.totals])
+        ended.push([partition, opened, outcome.totals])
       }
     }
     const session = this.#session
@@ -419,8 +424,8 @@ class RootSink implements RecordSink {
         problem ??= error
       }
     }
-    const totals = ended.flatMap(([partition, folder, all]): PartitionTotals[] => {
-      const left = problem instanceof SyncError ? folder.cutUnacknowledged(all) : all
+    const totals = ended.flatMap(([partition, opened, all]): PartitionTotals[] => {
+      const left = problem instanceof SyncError ? opened.cutUnacknowledged(all) : all
       const { firstOffset, lastOffset, records, batches, bytes } = left
       if (firstOffset === null || lastOffset === null) return []
       return [{ partition, firstOffset, lastOffset, records, batches, bytes }]
@@ -441,6 +446,6 @@ function isHalfMade(dir: string): boolean {
 
 function byPartition(a: string, b: string): number {
   const placeOf = (name: string): { topic: string; partition: number } =>
-    parsePartitionFolder(name) ?? { topic: name, partition: 0 }
+    parsePartitionDir(name) ?? { topic: name, partition: 0 }
   return byTopicAndNumber(placeOf(a), placeOf(b))
 }

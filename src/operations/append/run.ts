@@ -3,7 +3,7 @@
  * that adds all records to a sink, and runs that feed against a directory or a cluster.
  */
 import { InvalidInputError } from '../../base/errors.ts'
-import { HeldPipes } from '../../formats/input/held-pipes.ts'
+import { SpooledPipes } from '../../formats/input/held-pipes.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
 import type { OpenInput } from '../../formats/input/input.ts'
 import { InvalidLineError, type RecordGroups } from '../../formats/input/record.ts'
@@ -17,10 +17,10 @@ import {
   producerOptionsOf,
 } from './destination.ts'
 import { type FeedOptions, recordFeed } from './feed.ts'
-import { appendToFolder, type FolderAppendOptions } from './folder.ts'
+import { appendToPartitionDir, type PartitionAppendOptions } from './folder.ts'
 import { refuseOwnInput } from './own-input.ts'
 import { type ChooserOptions, PartitionChooser } from './partition-chooser.ts'
-import type { AppendedTotals, AppendOutcome, FeedPreview, RecordFeed } from './sink.ts'
+import type { AppendedTotals, FeedOutcome, FeedPreview, RecordFeed } from './sink.ts'
 import { limitOf } from './throughput.ts'
 
 /**
@@ -64,11 +64,11 @@ export interface AppendRequest {
   readonly partitions: number | undefined
   /** Whether the user has given configs or a number of partitions for the topic. */
   readonly changesTopic: boolean
-  readonly writing: Omit<FolderAppendOptions, 'onNote'>
+  readonly writing: Omit<PartitionAppendOptions, 'onNote'>
   readonly now: () => bigint
 }
 
-type Outcome = AppendOutcome<AppendedTotals>
+type Outcome = FeedOutcome<AppendedTotals>
 
 /** Appends the input. If that ends early, the outcome has the error and the totals of what stays. */
 export async function runAppend(request: AppendRequest, context: AppendContext): Promise<Outcome> {
@@ -76,7 +76,7 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
   const { signal, onNote } = context
   if (target.kind !== 'cluster')
     refuseOwnInput(target, new Inputs(paths), 'append a copy of that file')
-  const pipes = isNdjson ? new HeldPipes({ maxWaitMs: MAX_SPOOL_MS }) : undefined
+  const pipes = isNdjson ? new SpooledPipes({ maxWaitMs: MAX_SPOOL_MS }) : undefined
   const { files, groups } = await request.openInput({ open: pipes?.open, onNote })
   const limit = limitOf(request.throughput, signal)
   const totalBytes = files?.sizeInBytes
@@ -115,7 +115,7 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
     }
     beforeFirstWrite(target, context)
     const batches = batchFeed(files, { ...request.batches, limit, onProgress, signal })
-    return appendToFolder(target.dir, { ...writing, onNote }, batches)
+    return appendToPartitionDir(target.dir, { ...writing, onNote }, batches)
   }
 
   // Under a limit, the bytes that have been read say little about what has been appended.

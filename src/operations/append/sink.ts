@@ -4,7 +4,7 @@
  * collects them in batches, and appends those to a partition directory, to a log directory or to a
  * topic of a cluster.
  */
-import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../../internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 
@@ -58,7 +58,7 @@ export function walkFeed(feed: RecordFeed, add: (rows: InputRows) => void): Prom
  * The totals of an append, and the error that ended it early, if any. After a failure, the totals
  * count only the records that stay.
  */
-export interface AppendOutcome<T> {
+export interface FeedOutcome<T> {
   readonly totals: T
   readonly failure?: unknown
 }
@@ -83,7 +83,7 @@ export interface PartitionTotals {
    * The retention configs that the topic had, present only if the command has turned retention off
    * for it. Null stands for the brokers' default.
    */
-  readonly retention?: FormerRetention
+  readonly retention?: PreviousRetention
 }
 
 /**
@@ -116,18 +116,18 @@ export function totalsWith(
 }
 
 /** The fields that the result has for a topic that the command has created. */
-export type Creation = Pick<PartitionTotals, 'createdPartitions' | 'retention'>
+export type TopicCreation = Pick<PartitionTotals, 'createdPartitions' | 'retention'>
 
 /**
  * Adds the creation of a topic to each entry of the totals, because the user may have mistyped the
  * topic's name. If no record was appended there is no entry, so a note reports it instead.
  */
 export function withCreation(
-  outcome: AppendOutcome<readonly PartitionTotals[]>,
+  outcome: FeedOutcome<readonly PartitionTotals[]>,
   topic: string,
-  creation: Creation | undefined,
+  creation: TopicCreation | undefined,
   onNote?: (text: string) => void,
-): AppendOutcome<readonly PartitionTotals[]> {
+): FeedOutcome<readonly PartitionTotals[]> {
   if (creation === undefined) return outcome
   if (outcome.totals.length === 0)
     onNote?.(

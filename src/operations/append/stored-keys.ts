@@ -5,9 +5,9 @@
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
-import { diskFileSystem, holdsSegments, partitionFolderName } from '../../storage/index.ts'
-import { type LogEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
+import { diskFileSystem, holdsSegments, partitionDirName } from '../../storage/index.ts'
+import { type SampledEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
 import type { KeySearch, KeySearchEnd } from './partition-chooser.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 
@@ -19,13 +19,13 @@ const MAX_READ_BYTES = 8 * 1024 * 1024
  * batches of its highest partition. It takes no lock, and skips damaged batches.
  * @returns `read`, or the error of a partition whose data could not be read
  */
-export function sampleStoredKeys(root: string, search: KeySearch): KeySearchEnd {
+export function sampleStoredKeys(logDir: string, search: KeySearch): KeySearchEnd {
   const { topic, partitions, sample, appended } = search
   let usedCount = 0
   let outcome: KeySearchEnd = 'read'
   /** Samples one end of a partition, and returns whether the partition has records. */
-  const look = (partition: number, end: LogEnd): boolean => {
-    const dir = join(root, partitionFolderName(topic, partition))
+  const samplePartition = (partition: number, end: SampledEnd): boolean => {
+    const dir = join(logDir, partitionDirName(topic, partition))
     if (!diskFileSystem.exists(dir) || !holdsSegments(diskFileSystem, dir)) return false
     const last = sample.recordsPerPartition + (appended[partition] ?? 0)
     const add = (batch: Batch): boolean => sample.add(partition, end, batch)
@@ -38,10 +38,10 @@ export function sampleStoredKeys(root: string, search: KeySearch): KeySearchEnd 
     }
   }
   for (let partition = 0; partition < partitions && usedCount < SAMPLED_PARTITIONS; partition++)
-    usedCount += Number(look(partition, 'last'))
+    usedCount += Number(samplePartition(partition, 'last'))
   if (usedCount > 0 && sample.needsFirstKeys)
     for (let partition = partitions - 1; partition >= 0; partition--)
-      if (look(partition, 'first')) break
+      if (samplePartition(partition, 'first')) break
   return outcome
 }
 
@@ -54,7 +54,7 @@ function sampleLog(
   selection: { readonly last?: number },
   add: (batch: Batch) => boolean,
 ): boolean {
-  const reader = new RecordReader(logPlace({ fs: diskFileSystem, dir }))
+  const reader = new ListingReader(logPlace({ fs: diskFileSystem, dir }))
   if (reader.logEndOffset <= reader.logStartOffset) return false
   const pass = reader.read(selection)
   try {

@@ -4,25 +4,25 @@
  * directory's metadata log has.
  */
 import { basename, join } from 'node:path'
-import { POLICY } from '../../internal-topics/placement/destination-configs.ts'
+import { CLEANUP_POLICY } from '../../internal-topics/placement/destination-configs.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { InputRows } from '../../records/input-table.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import {
   BatchAppender,
   type ConfigProperties,
   diskFileSystem,
   type Log,
-  parsePartitionFolder,
-  partitionFolderName,
+  parsePartitionDir,
+  partitionDirName,
 } from '../../storage/index.ts'
 import { PrecedingRecords, type RowTimes } from './preceding-records.ts'
 import {
   acceptedLimits,
   type Excess,
-  extentOf,
+  ageAndSizeOf,
   isStoredUncompressed,
   RetentionError,
   retentionIn,
@@ -57,7 +57,7 @@ function storedConfigs(node: NodeLayout | undefined, topic: string): ConfigPrope
   const known = node?.effectiveConfigsOf(topic).from('topic', 'broker', 'cluster') ?? []
   const configs = Object.fromEntries(known.map(({ name, value }) => [name, value]))
   const policy = node?.compactionOf(topic)?.policy
-  return policy === undefined ? configs : { [POLICY]: policy, ...configs }
+  return policy === undefined ? configs : { [CLEANUP_POLICY]: policy, ...configs }
 }
 
 function hasLimit(configs: ConfigProperties): boolean {
@@ -69,20 +69,23 @@ function hasLimit(configs: ConfigProperties): boolean {
  * for a topic of a log directory.
  */
 export function hasStoredLimit(
-  place: { readonly dir: string } | { readonly root: string; readonly topic: string | undefined },
+  place: { readonly dir: string } | { readonly logDir: string; readonly topic: string | undefined },
 ): boolean {
   const dir =
-    'dir' in place ? place.dir : join(place.root, partitionFolderName(place.topic ?? '', 0))
-  const topic = parsePartitionFolder(basename(dir))?.topic
-  return topic !== undefined && hasLimit(storedConfigs(nodeAround(diskFileSystem, dir), topic))
+    'dir' in place ? place.dir : join(place.logDir, partitionDirName(place.topic ?? '', 0))
+  const topic = parsePartitionDir(basename(dir))?.topic
+  return topic !== undefined && hasLimit(storedConfigs(nodeLayoutOf(diskFileSystem, dir), topic))
 }
 
 /**
  * Returns the retention of the topic that a copy reads from files. Those may be a backup, which
  * keeps its expired records, so the deletion of such records in the destination counts as a loss.
  */
-export function storedRetentionOf(sources: readonly RecordSource[], now: bigint): SourceRetention {
-  const configs = storedConfigs(sources[0]?.folder?.node, sources[0]?.topic ?? '')
+export function storedRetentionOf(
+  sources: readonly PartitionSource[],
+  now: bigint,
+): SourceRetention {
+  const configs = storedConfigs(sources[0]?.partitionDir?.node, sources[0]?.topic ?? '')
   return { configs, expiresFrom: now - BigInt(configs['retention.ms'] ?? 0) }
 }
 
@@ -136,7 +139,7 @@ class CheckingAppender extends BatchAppender {
 
   override add(rows: InputRows): void {
     for (let row = rows.start; row < rows.end; row++) this.#checkAge(rows.table, row)
-    const excess = this.#limits.judgesSize && this.#limits.findTooMany(extentOf(rows).bytes)
+    const excess = this.#limits.judgesSize && this.#limits.findTooMany(ageAndSizeOf(rows).bytes)
     if (excess) throw this.#refusal(excess)
     super.add(rows)
   }

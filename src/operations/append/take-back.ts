@@ -8,21 +8,21 @@ import { basename, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { follow } from '../../sources/locate/resolve-path.ts'
+import { followPath } from '../../sources/locate/resolve-path.ts'
 import {
   type AppendPlace,
   type AppendTotals,
   diskFileSystem,
   isFolder,
-  ListedAppend,
+  JournaledAppend,
   type Log,
-  partitionFolderName,
-  type RootSessionOptions,
-  takeBackRepeated,
+  partitionDirName,
+  type LogDirSessionOptions,
+  rollBackSameCommand,
 } from '../../storage/index.ts'
-import type { AppendedTotals, AppendOutcome } from './sink.ts'
+import type { AppendedTotals, FeedOutcome } from './sink.ts'
 
-interface Writing extends RootSessionOptions {
+interface RollbackOptions extends LogDirSessionOptions {
   readonly onNote: (text: string) => void
 }
 
@@ -37,38 +37,38 @@ interface Writing extends RootSessionOptions {
 export async function allOrNothing(
   place: AppendPlace,
   command: string,
-  options: Writing,
-  append: (listed: ListedAppend) => Promise<AppendOutcome<AppendedTotals>>,
-): Promise<AppendOutcome<AppendedTotals>> {
-  const listed = new ListedAppend(diskFileSystem, place, command)
-  const takeBackRest = (): void => {
+  options: RollbackOptions,
+  append: (journal: JournaledAppend) => Promise<FeedOutcome<AppendedTotals>>,
+): Promise<FeedOutcome<AppendedTotals>> {
+  const journal = new JournaledAppend(diskFileSystem, place, command)
+  const rollBack = (): void => {
     try {
-      listed.takeBack(options)
+      journal.rollBack(options)
     } catch (error) {
-      const dir = 'dir' in place ? place.dir : place.root
+      const dir = 'dir' in place ? place.dir : place.logDir
       options.onNote(
         `the command is unfinished, because its records could not be removed: ${messageOf(error)}; run it again, or "kafkats recover ${shellQuoted(dir)} --take-back"`,
       )
     }
   }
-  const outcome = await append(listed).catch((error: unknown) => {
-    takeBackRest()
+  const outcome = await append(journal).catch((error: unknown) => {
+    rollBack()
     throw error
   })
   let { failure } = outcome
   try {
-    if (failure === undefined) listed.finish()
+    if (failure === undefined) journal.finish()
   } catch (error) {
     failure = error
   }
   if (failure === undefined) return outcome
-  takeBackRest()
+  rollBack()
   const { totals } = outcome
   return { totals: 'records' in totals ? withoutRecords(totals) : [], failure }
 }
 
 /** The topic and the partition that a command line names, if any. */
-interface Named {
+interface NamedPartition {
   readonly topic?: string | undefined
   readonly partition?: number | undefined
 }
@@ -78,10 +78,10 @@ interface Named {
  * orders.csv --topic orders`. The directories of the inputs are left out, because a job may be
  * repeated on another machine.
  */
-export function wordsOf(
+export function journalKeyOf(
   command: string,
   inputs: readonly string[],
-  { topic, partition }: Named,
+  { topic, partition }: NamedPartition,
 ): string {
   const [first = '-', ...others] = inputs.map((path) => basename(resolve(path)))
   const words = [command, first, ...(others.length > 0 ? ['…'] : [])]
@@ -95,12 +95,24 @@ export function wordsOf(
  * it first, because all other code refuses to read or write a directory with an unfinished append.
  * @param command the text that identifies the command, from {@link journalKeyOf}
  */
-export function beginAgain(dir: string, command: string, named: Named, options: Writing): void {
+export function rollBackEarlierRun(
+  dir: string,
+  command: string,
+  named: NamedPartition,
+  options: RollbackOptions,
+): void {
   const fs = diskFileSystem
   const { topic, partition } = named
   const isOne = topic !== undefined && partition !== undefined
-  const path = resolve(dir, isOne ? partitionFolderName(topic, partition) : '')
-  if (takeBackRepeated(fs, isFolder(fs, path) ? follow(fs, path).absolute : path, command, options))
+  const path = resolve(dir, isOne ? partitionDirName(topic, partition) : '')
+  if (
+    rollBackSameCommand(
+      fs,
+      isFolder(fs, path) ? followPath(fs, path).absolute : path,
+      command,
+      options,
+    )
+  )
     options.onNote('an earlier run of this command was unfinished, and has been taken back')
 }
 
@@ -110,7 +122,11 @@ export function beginAgain(dir: string, command: string, named: Named, options: 
  * @param from the first offset to remove, which must be the base offset of a batch. The default is
  * the append's first offset.
  */
-export function takeBack(log: Log, totals: AppendTotals, from = totals.firstOffset): AppendTotals {
+export function rollBackRecords(
+  log: Log,
+  totals: AppendTotals,
+  from = totals.firstOffset,
+): AppendTotals {
   if (from === null || !log.isOpen || from >= log.logEndOffset) return totals
   const size = log.sizeInBytes
   const left = totalsBelow(log, totals, from)

@@ -2,8 +2,8 @@ import { basename, dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { BOOTSTRAP_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { isTakenIn, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
-import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import { isAutoRegistered, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
+import { parsePartitionDir, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 /**
@@ -20,16 +20,16 @@ import type { PartitionDir } from '../../sources/locate/log-place.ts'
  */
 export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean): void {
   const { fs, dir, node } = place
-  const folder = parsePartitionFolder(basename(dir))
-  if (folder === undefined || folder.suffix !== undefined || folder.topic === METADATA_TOPIC) return
-  if (!isUnlisted(place, folder)) return
+  const parsed = parsePartitionDir(basename(dir))
+  if (parsed === undefined || parsed.suffix !== undefined || parsed.topic === METADATA_TOPIC) return
+  if (!isUnlisted(place, parsed)) return
   const exists = fs.exists(dir)
   const found = node?.metadata.found
   const isOfKafkats = found !== undefined && !wasRunByKafka(found.state, found.image.nodeId)
   const topicId = exists ? topicIdIn(fs, dir) : undefined
-  if (isOfKafkats && (isProgram || exists) && isTakenIn(folder, topicId)) return
+  if (isOfKafkats && (isProgram || exists) && isAutoRegistered(parsed, topicId)) return
   const adopt = `"kafkats adopt DIR --into ${shellQuoted(dirname(dir))}"`
-  const lacking = node?.topic(folder.topic) === undefined ? 'topic' : 'partition'
+  const lacking = node?.topic(parsed.topic) === undefined ? 'topic' : 'partition'
   throw new InvalidArgumentError(
     `the metadata log does not list ${basename(dir)}, so a broker would rename it as a stray`,
     {
@@ -51,9 +51,9 @@ function isUnlisted(
   { topic, partition }: TopicPartition,
 ): boolean {
   if (node === undefined) return false
-  const root = dirname(dir)
+  const logDir = dirname(dir)
   if (node.metadataDir === undefined)
-    return fs.exists(join(root, BOOTSTRAP_NAME)) && node.foldersIn(root).length === 0
+    return fs.exists(join(logDir, BOOTSTRAP_NAME)) && node.partitionDirNamesIn(logDir).length === 0
   const { found } = node.metadata
   if (found === undefined || found.newerRecords.hasUnknownType) return false
   return found.image.topics.get(topic)?.partitions[partition] === undefined

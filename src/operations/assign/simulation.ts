@@ -24,7 +24,7 @@ import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.
  * The rebalance protocol. With `classic` a client assigns the partitions, and with `consumer` the
  * broker does (KIP-848).
  */
-export type GroupProtocol = 'classic' | 'consumer'
+export type RebalanceProtocol = 'classic' | 'consumer'
 
 const CLIENT_ASSIGNORS: Readonly<Record<string, ClientAssignor>> = {
   range: assignClientRanges,
@@ -40,7 +40,7 @@ const SERVER_ASSIGNORS: Readonly<Record<string, ServerAssignor>> = {
 const COOPERATIVE = 'cooperative-sticky'
 
 /** The names of each protocol's assignors, the default first. */
-export const ASSIGNOR_NAMES: Readonly<Record<GroupProtocol, readonly string[]>> = {
+export const ASSIGNOR_NAMES: Readonly<Record<RebalanceProtocol, readonly string[]>> = {
   classic: Object.keys(CLIENT_ASSIGNORS),
   consumer: Object.keys(SERVER_ASSIGNORS),
 }
@@ -76,7 +76,7 @@ export interface SimulatedStep {
 }
 
 export interface Simulation {
-  readonly protocol: GroupProtocol
+  readonly protocol: RebalanceProtocol
   /** One of {@link ASSIGNOR_NAMES}. */
   readonly assignor: string
   readonly members: readonly string[]
@@ -86,7 +86,7 @@ export interface Simulation {
 }
 
 /** The partitions of each member, by member id. */
-type State = ReadonlyMap<string, Assignment>
+type MemberAssignments = ReadonlyMap<string, Assignment>
 
 /**
  * Returns the assignments of a group whose members all subscribe to all topics, at first and after
@@ -96,7 +96,9 @@ type State = ReadonlyMap<string, Assignment>
  */
 export function simulate(simulation: Simulation): SimulatedStep[] {
   const topics = new Map(simulation.topics)
-  let state: State = new Map(simulation.members.map((memberId) => [memberId, NOTHING_ASSIGNED]))
+  let state: MemberAssignments = new Map(
+    simulation.members.map((memberId) => [memberId, NOTHING_ASSIGNED]),
+  )
   let generation = 0
   const steps: SimulatedStep[] = []
   for (const change of [undefined, ...simulation.changes]) {
@@ -121,7 +123,7 @@ export function simulate(simulation: Simulation): SimulatedStep[] {
           lost: without(last.get(memberId) ?? NOTHING_ASSIGNED, assigned),
         })),
         moved: movedBetween(last, next),
-        paused: isEager ? sizeOf(last) : sizeOf(before) - keptBy(last, next, before),
+        paused: isEager ? sizeOf(last) : sizeOf(before) - countKept(last, next, before),
       })
       last = next
     }
@@ -131,7 +133,7 @@ export function simulate(simulation: Simulation): SimulatedStep[] {
   return steps
 }
 
-function checkChange(change: GroupChange, state: State): void {
+function checkChange(change: GroupChange, state: MemberAssignments): void {
   if (change.kind === 'partitions') return
   const { kind, memberId } = change
   if (state.has(memberId) === (kind === 'leave')) return
@@ -145,13 +147,13 @@ function checkChange(change: GroupChange, state: State): void {
  */
 function roundsOf(
   { protocol, assignor }: Simulation,
-  state: State,
+  state: MemberAssignments,
   group: { readonly topics: ReadonlyMap<string, number>; readonly generation: number },
-): State[] {
+): MemberAssignments[] {
   if (state.size === 0) return [state]
-  if (protocol === 'consumer') return towards(state, serverTargets(assignor, state, group.topics))
+  if (protocol === 'consumer') return reconcile(state, serverTargets(assignor, state, group.topics))
   const assign = CLIENT_ASSIGNORS[assignor] ?? assignClientRanges
-  const rounds: State[] = []
+  const rounds: MemberAssignments[] = []
   for (let last = state; ;) {
     const members = Array.from(last, ([memberId, owned]) => ({
       memberId,
@@ -171,7 +173,11 @@ function roundsOf(
   }
 }
 
-function serverTargets(assignor: string, state: State, topics: ReadonlyMap<string, number>): State {
+function serverTargets(
+  assignor: string,
+  state: MemberAssignments,
+  topics: ReadonlyMap<string, number>,
+): MemberAssignments {
   const assign = SERVER_ASSIGNORS[assignor] ?? assignUniformly
   const targets = assign({
     members: hashMapOrder([...state.keys()], javaStringHash).map((memberId) => ({
@@ -191,14 +197,14 @@ function serverTargets(assignor: string, state: State, topics: ReadonlyMap<strin
  * up what is not in its target, and gets those partitions of its target that no member had in the
  * previous round.
  */
-function towards(state: State, targets: State): State[] {
-  const rounds: State[] = []
+function reconcile(state: MemberAssignments, targets: MemberAssignments): MemberAssignments[] {
+  const rounds: MemberAssignments[] = []
   for (let last = state; rounds.length === 0 || !isSame(last, targets);) {
-    const held = new Set([...last.values()].flatMap(keysOf))
+    const owned = new Set([...last.values()].flatMap(keysOf))
     const next = new Map(
       Array.from(targets, ([memberId, target]) => {
         const own = new Set(keysOf(last.get(memberId) ?? NOTHING_ASSIGNED))
-        return [memberId, filtered(target, (key) => own.has(key) || !held.has(key))]
+        return [memberId, filtered(target, (key) => own.has(key) || !owned.has(key))]
       }),
     )
     rounds.push(next)
@@ -207,7 +213,7 @@ function towards(state: State, targets: State): State[] {
   return rounds
 }
 
-function inOrderOf(state: State, assignment: GroupAssignment): State {
+function inOrderOf(state: MemberAssignments, assignment: GroupAssignment): MemberAssignments {
   return new Map(
     Array.from(state.keys(), (memberId) => [
       memberId,
@@ -216,7 +222,7 @@ function inOrderOf(state: State, assignment: GroupAssignment): State {
   )
 }
 
-function isSame(a: State, b: State): boolean {
+function isSame(a: MemberAssignments, b: MemberAssignments): boolean {
   return [...a].every(([id, assigned]) => isSameAssignment(assigned, b.get(id) ?? NOTHING_ASSIGNED))
 }
 
@@ -237,7 +243,7 @@ function without(assignment: Assignment, other: Assignment = NOTHING_ASSIGNED): 
   return filtered(assignment, (key) => !known.has(key))
 }
 
-function sizeOf(state: State): number {
+function sizeOf(state: MemberAssignments): number {
   return [...state.values()].flatMap(keysOf).length
 }
 
@@ -245,7 +251,11 @@ function sizeOf(state: State): number {
  * Counts the partitions that stay with their member from `last` to `next`. Only partitions that are
  * assigned in `counted` count.
  */
-function keptBy(last: State, next: State, counted: State = last): number {
+function countKept(
+  last: MemberAssignments,
+  next: MemberAssignments,
+  counted: MemberAssignments = last,
+): number {
   const all = new Set([...counted.values()].flatMap(keysOf))
   let kept = 0
   for (const [memberId, assigned] of last) {
@@ -255,6 +265,6 @@ function keptBy(last: State, next: State, counted: State = last): number {
   return kept
 }
 
-function movedBetween(before: State, after: State): number {
-  return sizeOf(before) - keptBy(before, after)
+function movedBetween(before: MemberAssignments, after: MemberAssignments): number {
+  return sizeOf(before) - countKept(before, after)
 }

@@ -5,14 +5,14 @@ import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
   diskFileSystem,
   diskTypeOf,
-  isInEmptyFolder,
+  isIgnoredInEmptyDir,
   isInMemory,
-  type Origin,
+  type SourcePartition,
   osErrorCode,
-  Readers,
+  SourceReaders,
   storageIoError,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import { refuseNewForeignDir } from '../../sources/locate/foreign-folder.ts'
 import type { BenchPlace } from './result.ts'
 
 /**
@@ -27,11 +27,11 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
  * removed by `close` or at a stop signal such as Ctrl-C. With `--dir` it is the user's, and its
  * files stay.
  */
-export class BenchFolder {
+export class BenchDir {
   readonly path: string
   readonly isTemporary: boolean
   #partitions = 0
-  #readers: Readers | undefined
+  #readers: SourceReaders | undefined
 
   private constructor(path: string, isTemporary: boolean) {
     this.path = path
@@ -45,20 +45,20 @@ export class BenchFolder {
    * @param needsDisk whether the benchmark measures fsync. A temporary directory on a file system
    * in memory is then refused.
    */
-  static open(dir?: string, needsDisk = false): BenchFolder {
+  static open(dir?: string, needsDisk = false): BenchDir {
     if (dir === undefined) {
-      const folder = new BenchFolder(mkdtempSync(join(tmpdir(), 'kafkats-bench-')), true)
-      const { directory, fileSystem } = folder.place
-      if (!needsDisk || !isInMemory(fileSystem)) return folder
-      folder.close()
+      const benchDir = new BenchDir(mkdtempSync(join(tmpdir(), 'kafkats-bench-')), true)
+      const { directory, fileSystem } = benchDir.place
+      if (!needsDisk || !isInMemory(fileSystem)) return benchDir
+      benchDir.close()
       throw new InvalidArgumentError(
         `--fsync would measure memory, because ${directory} is on a ${fileSystem}`,
         { file: directory, hint: 'give --dir with a new directory on the disk to measure' },
       )
     }
     const path = resolve(dir)
-    refuseNewStranger(diskFileSystem, dir, '--dir')
-    if (!namesIn(path).every(isInEmptyFolder)) {
+    refuseNewForeignDir(diskFileSystem, dir, '--dir')
+    if (!namesIn(path).every(isIgnoredInEmptyDir)) {
       throw new InvalidArgumentError(`${dir} is not empty`, {
         file: path,
         hint: 'give a directory that is empty, or that does not exist yet',
@@ -69,7 +69,7 @@ export class BenchFolder {
     } catch (error) {
       throw storageIoError('create', path, error)
     }
-    return new BenchFolder(path, false)
+    return new BenchDir(path, false)
   }
 
   /**
@@ -85,8 +85,8 @@ export class BenchFolder {
    * Restricts the permissions of later partitions, so that only those who can read the replayed
    * logs can read the copies of their records.
    */
-  limitTo(origins: readonly Origin[]): void {
-    if (origins.length > 0) this.#readers = new Readers(origins, join(this.path, 'bench-0'))
+  limitTo(origins: readonly SourcePartition[]): void {
+    if (origins.length > 0) this.#readers = new SourceReaders(origins, join(this.path, 'bench-0'))
   }
 
   /**

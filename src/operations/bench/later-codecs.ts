@@ -5,7 +5,7 @@
  */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import { extentOf } from '../../sources/locate/replica-extent.ts'
+import { replicaExtentOf } from '../../sources/locate/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { hasMounts, segmentBases } from '../../storage/index.ts'
@@ -36,7 +36,7 @@ export function codecsFrom(
   const context = readOnlyContext(partition.fs, partition.dir)
   const bases = segmentBases(context.fs, context.dir)
   const toSegment = segment === undefined ? undefined : bases.find((base) => base > segment)
-  const lastOffset = (toSegment ?? extentOf(partition).logEndOffset) - 1n
+  const lastOffset = (toSegment ?? replicaExtentOf(partition).logEndOffset) - 1n
   const maxBytes = hasMounts(partition.fs) ? 1 : MAX_BYTES_ON_DISK
   const codecs = new Set<CompressionType>()
   let next = from

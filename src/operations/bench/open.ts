@@ -12,7 +12,7 @@ import {
   wasClosedCleanly,
 } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
-import type { BenchMode, BenchSubject, FolderState, Round, Tally } from './result.ts'
+import type { BenchMode, BenchSubject, DirState, Round, Tally } from './result.ts'
 import { logConfigOf, writePartition, type BenchResources } from './step.ts'
 
 /**
@@ -40,8 +40,8 @@ export class OpenSubject implements BenchSubject {
   }
 
   async prepare(): Promise<void> {
-    const { folder, watch } = this.#resources
-    const partition = folder.nextPartition(this.mode.size)
+    const { benchDir, watch } = this.#resources
+    const partition = benchDir.nextPartition(this.mode.size)
     const content = await writePartition(partition, this.mode, this.#resources)
     this.#made = { partition, content }
     const progress = await watch.start('Warming up', content.bytes)
@@ -110,7 +110,7 @@ export class OpenSubject implements BenchSubject {
  * Closes the files of `log` as a crash would, so that the next opening has to recover all of it.
  * For `no-indexes` it also removes the index files.
  */
-function leaveAsACrash(log: Log, state: FolderState): void {
+function leaveAsACrash(log: Log, state: DirState): void {
   log.abandon()
   // A writer that crashes has written no producer snapshot at the log end offset.
   rmSync(join(log.dir, snapshotFileName(log.logEndOffset)), { force: true })

@@ -13,7 +13,7 @@ const MAX_SLEEP_MS = 60_000
  * first wait on. A late batch does not postpone the later ones, so a stall shows in the latency of
  * every batch that it delays.
  */
-export class Pace {
+export class RateSchedule {
   readonly #msPerRecord: number
   #startedAt: number | undefined
 

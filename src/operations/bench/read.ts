@@ -29,8 +29,8 @@ export class ReadSubject implements BenchSubject {
   }
 
   async prepare(): Promise<void> {
-    const { folder, watch } = this.#resources
-    const partition = folder.nextPartition(this.mode.size)
+    const { benchDir, watch } = this.#resources
+    const partition = benchDir.nextPartition(this.mode.size)
     this.#bytes = (await writePartition(partition, this.mode, this.#resources)).bytes
     this.#log = Log.load(partition, { readOnly: true })
     const warmUp = new Tally()

@@ -14,7 +14,7 @@ import type { Workload } from './workload.ts'
  * operations/bench/workload.ts describes the methods. The payload of a batch is its encoded records
  * before compression.
  */
-export class Replay implements Workload {
+export class ReplayWorkload implements Workload {
   lastPayloadBytes = 0
   readonly #sample: LogSample
   readonly #codec: BenchCodec

@@ -10,7 +10,7 @@ import type { Headers } from '../../records/input-table.ts'
 import { LatencyHistogram, type LatencyMs } from './latency.ts'
 import type { LogSample } from './log-sample.ts'
 import type { Payload } from './payload.ts'
-import { headerBytesOf } from './workload.ts'
+import { headersSizeOf } from './workload.ts'
 
 export const BENCHES = ['write', 'read', 'verify', 'open'] as const
 
@@ -34,9 +34,9 @@ export const FSYNC_MODES = ['never', 'batch', 'end'] as const
  * was closed. With `unclean` its writer has crashed, so that every batch is checked. `no-indexes`
  * is the same with the index files removed.
  */
-export const FOLDER_STATES = ['clean', 'unclean', 'no-indexes'] as const
+export const DIR_STATES = ['clean', 'unclean', 'no-indexes'] as const
 
-export type FolderState = (typeof FOLDER_STATES)[number]
+export type DirState = (typeof DIR_STATES)[number]
 
 /** One combination of settings to measure. A command line with lists of values gives several. */
 export interface BenchMode {
@@ -78,7 +78,7 @@ export interface BenchMode {
   /** The number of partitions to which `write` appends in turn, if there are several. */
   readonly partitions?: number
   /** The state in which `open` finds the partition. */
-  readonly state?: FolderState
+  readonly state?: DirState
   /** The `segment.bytes` of the partition that `open` opens. */
   readonly segmentSize?: number
 }
@@ -243,7 +243,7 @@ export interface BenchSubject {
  * Builds the result of a mode from its finished rounds, of which there must be at least one.
  * @param storedBytes see {@link BenchSubject.storedBytes}
  */
-export function resultOf(
+export function benchResultOf(
   mode: BenchMode,
   rounds: readonly Round[],
   latency: LatencyHistogram,
@@ -272,7 +272,7 @@ export function resultOf(
       ...given,
       ...(headers !== undefined && {
         headers: headers.length,
-        headerBytes: headerBytesOf(headers),
+        headerBytes: headersSizeOf(headers),
       }),
       ...(payloadDigest !== undefined && { payloadDigest }),
       warmUpBytes,

@@ -4,12 +4,12 @@
  * operations/bench/read.ts or operations/bench/open.ts). operations/bench/result.ts has the types.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { BenchFolder } from './folder.ts'
+import { BenchDir } from './folder.ts'
 import { LatencyHistogram } from './latency.ts'
 import { OpenSubject } from './open.ts'
 import { ReadSubject } from './read.ts'
 import {
-  resultOf,
+  benchResultOf,
   type BenchMode,
   type BenchResult,
   type BenchSubject,
@@ -21,7 +21,7 @@ import { WriteSubject } from './write.ts'
 
 export {
   BENCHES,
-  FOLDER_STATES,
+  DIR_STATES,
   FSYNC_MODES,
   SOURCES,
   type Bench,
@@ -29,7 +29,7 @@ export {
   type BenchMode,
   type BenchResult,
   type BenchWatch,
-  type FolderState,
+  type DirState,
 } from './result.ts'
 
 const DEFAULT_ROUNDS = 5
@@ -39,7 +39,7 @@ const DEFAULT_ROUNDS = 5
  */
 const ENOUGH_MS = 10_000
 
-export interface RunOptions {
+export interface BenchRunOptions {
   /**
    * The directory to write to, which must be absent or empty, and whose files stay. The default is
    * a temporary directory, which is removed afterwards.
@@ -61,19 +61,19 @@ export interface RunOptions {
  */
 export async function runBenches(
   modes: readonly BenchMode[],
-  options: RunOptions,
+  options: BenchRunOptions,
 ): Promise<BenchResult[]> {
   const { watch, rounds = DEFAULT_ROUNDS } = options
   const enoughMs = options.rounds === undefined ? ENOUGH_MS : Infinity
   modes.forEach(ensureMeasurable)
   if (rounds < 1) throw new InvalidArgumentError('there is nothing to measure in 0 rounds')
   const isSynced = modes.some(({ fsync = 'never' }) => fsync !== 'never')
-  const folder = BenchFolder.open(options.dir, isSynced)
+  const benchDir = BenchDir.open(options.dir, isSynced)
   const subjects: BenchSubject[] = []
   try {
-    folder.limitTo(modes.flatMap(({ sample }) => sample?.origins ?? []))
+    benchDir.limitTo(modes.flatMap(({ sample }) => sample?.origins ?? []))
     const workloads = new BenchWorkloads()
-    for (const mode of modes) subjects.push(subjectOf(mode, { folder, workloads, watch }))
+    for (const mode of modes) subjects.push(subjectOf(mode, { benchDir, workloads, watch }))
     for (const subject of subjects) await subject.prepare()
     const measured = subjects.map((subject) => ({
       subject,
@@ -87,12 +87,12 @@ export async function runBenches(
       }
     }
     return measured.map(({ subject, ...each }) => ({
-      ...resultOf(subject.mode, each.rounds, each.latency, subject.storedBytes),
-      ...folder.place,
+      ...benchResultOf(subject.mode, each.rounds, each.latency, subject.storedBytes),
+      ...benchDir.place,
     }))
   } finally {
     for (const subject of subjects) subject.close()
-    folder.close()
+    benchDir.close()
   }
 }
 
@@ -112,7 +112,7 @@ function ensureMeasurable(mode: BenchMode): void {
 function subjectOf(
   mode: BenchMode,
   resources: {
-    readonly folder: BenchFolder
+    readonly benchDir: BenchDir
     readonly workloads: BenchWorkloads
     readonly watch: BenchWatch
   },

@@ -4,8 +4,8 @@
  * settings to measure (operations/bench/result.ts).
  */
 import { Log, permitWithoutCuts } from '../../storage/index.ts'
-import type { BenchFolder } from './folder.ts'
-import { Replay } from './replay.ts'
+import type { BenchDir } from './folder.ts'
+import { ReplayWorkload } from './replay.ts'
 import { Tally, type BenchMode, type BenchWatch } from './result.ts'
 import { BenchWorkload, type Workload } from './workload.ts'
 
@@ -20,12 +20,12 @@ const MIN_PACED_WARM_UP_BYTES = 16 * 1024 * 1024
  * signals be handled and tests its time limit. Appends with fsync are slow, so the appending loop
  * checks more often than the reading one.
  */
-const LOOK_UP_APPENDING_BYTES = 64 * 1024
-const LOOK_UP_WALKING_BYTES = 1024 * 1024
+const APPEND_CHECK_BYTES = 64 * 1024
+const READ_CHECK_BYTES = 1024 * 1024
 
 /** The objects that all modes of one benchmark run share. */
 export interface BenchResources {
-  readonly folder: BenchFolder
+  readonly benchDir: BenchDir
   readonly workloads: BenchWorkloads
   readonly watch: BenchWatch
 }
@@ -43,7 +43,7 @@ export class BenchWorkloads {
     if (workload === undefined) {
       workload =
         mode.sample !== undefined
-          ? new Replay(mode.sample, mode)
+          ? new ReplayWorkload(mode.sample, mode)
           : new BenchWorkload({ ...mode, now: BigInt(Date.now()) })
       this.#made.set(key, workload)
     }
@@ -108,7 +108,7 @@ export async function repeat(
   const { watch, bytes, records, maxMs = Infinity, tally = new Tally() } = options
   const progress = await watch.start(options.text, bytes)
   const startedAt = performance.now()
-  let lookUpAt = 0
+  let nextCheckAt = 0
   let doneBytes = 0
   try {
     while (records === undefined ? doneBytes < bytes : tally.records < records) {
@@ -117,8 +117,8 @@ export async function repeat(
       // The payload's size before compression counts too, because it can compress so well that the
       // log would hardly grow.
       doneBytes = Math.max(tally.bytes, tally.payloadBytes)
-      if (doneBytes < lookUpAt && maxMs === Infinity && waiting === undefined) continue
-      lookUpAt = doneBytes + LOOK_UP_APPENDING_BYTES
+      if (doneBytes < nextCheckAt && maxMs === Infinity && waiting === undefined) continue
+      nextCheckAt = doneBytes + APPEND_CHECK_BYTES
       progress.update(
         records === undefined ? doneBytes : Math.round((bytes * tally.records) / records),
       )
@@ -150,16 +150,16 @@ export async function walk(
   const progress = await watch.start(options.text, bytes)
   const startedAt = performance.now()
   const from = tally.bytes
-  let lookUpAt = from
+  let nextCheckAt = from
   try {
     let before = startedAt
     for (let step = steps.next(); step.done !== true; step = steps.next()) {
       const now = performance.now()
       tally.add(step.value.bytes, step.value.records, now - before)
       before = now
-      if (tally.bytes < lookUpAt) continue
+      if (tally.bytes < nextCheckAt) continue
       if (tally.bytes - from >= bytes) break
-      lookUpAt = tally.bytes + LOOK_UP_WALKING_BYTES
+      nextCheckAt = tally.bytes + READ_CHECK_BYTES
       progress.update(tally.bytes - from)
       await watch.yieldToEventLoop()
       before = performance.now()

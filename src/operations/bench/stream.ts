@@ -15,10 +15,10 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { workerFiles } from '../../base/platform/worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { canSendfile, Log, type LogSlice, transfer } from '../../storage/index.ts'
-import { BenchFolder } from './folder.ts'
+import { BenchDir } from './folder.ts'
 import { LatencyHistogram } from './latency.ts'
 import {
-  resultOf,
+  benchResultOf,
   type BenchConfig,
   type BenchPlace,
   type BenchResult,
@@ -92,18 +92,18 @@ export async function runStreamBenches(
     if (size < 1) throw new InvalidArgumentError('there is nothing to measure in 0 bytes')
     if (recordsPerBatch < 1) throw new InvalidArgumentError('a batch needs at least one record')
   }
-  const folder = BenchFolder.open(options.dir)
+  const benchDir = BenchDir.open(options.dir)
   const logs = new Map<CompressionType, StreamLog>()
   const subjects: StreamSubject[] = []
   try {
     for (const mode of modes) {
       let log = logs.get(mode.compression)
       if (log === undefined) {
-        log = await StreamLog.write(mode, folder, watch)
+        log = await StreamLog.write(mode, benchDir, watch)
         logs.set(mode.compression, log)
       }
       subjects.push(
-        await StreamSubject.open(mode, log, join(folder.path, `${subjects.length}.sock`)),
+        await StreamSubject.open(mode, log, join(benchDir.path, `${subjects.length}.sock`)),
       )
     }
     for (const subject of subjects) await subject.warmUp()
@@ -124,12 +124,12 @@ export async function runStreamBenches(
       }
     }
     const results: StreamBenchResult[] = []
-    for (const subject of subjects) results.push({ ...(await subject.result()), ...folder.place })
+    for (const subject of subjects) results.push({ ...(await subject.result()), ...benchDir.place })
     return results
   } finally {
     for (const subject of subjects) subject.close()
     for (const log of logs.values()) log.close()
-    folder.close()
+    benchDir.close()
   }
 }
 
@@ -144,20 +144,20 @@ class StreamLog {
   private constructor(log: Log, content: { readonly records: number; readonly batches: number }) {
     this.#log = log
     this.slices = log.segments.flatMap(({ file, size }) =>
-      piecesOf({ file, position: 0, length: size }),
+      transfersOf({ file, position: 0, length: size }),
     )
     this.bytes = this.slices.reduce((sum, { length }) => sum + length, 0)
     this.records = content.records
     this.batches = content.batches
   }
 
-  static async write(mode: StreamMode, folder: BenchFolder, watch: BenchWatch): Promise<StreamLog> {
-    const partition = folder.nextPartition(mode.size)
+  static async write(mode: StreamMode, benchDir: BenchDir, watch: BenchWatch): Promise<StreamLog> {
+    const partition = benchDir.nextPartition(mode.size)
     const { size, recordSize, recordsPerBatch, compression } = mode
     const content = await writePartition(
       partition,
       { bench: 'read', size, recordSize, recordsPerBatch, compression },
-      { folder, watch, workloads: new BenchWorkloads() },
+      { benchDir, watch, workloads: new BenchWorkloads() },
     )
     return new StreamLog(Log.load(partition, { readOnly: true }), content)
   }
@@ -167,7 +167,7 @@ class StreamLog {
   }
 }
 
-function piecesOf({ file, position, length }: LogSlice): LogSlice[] {
+function transfersOf({ file, position, length }: LogSlice): LogSlice[] {
   return Array.from({ length: Math.ceil(length / TRANSFER_BYTES) }, (_, i) => {
     const done = i * TRANSFER_BYTES
     return { file, position: position + done, length: Math.min(TRANSFER_BYTES, length - done) }
@@ -245,7 +245,7 @@ class StreamSubject {
   async result(): Promise<Omit<StreamBenchResult, keyof BenchPlace>> {
     const { size, recordSize, recordsPerBatch, compression, method, to, reader } = this.mode
     const sizes = { size, recordSize, recordsPerBatch, compression }
-    const result = resultOf({ bench: 'read', ...sizes }, this.#rounds, this.#latency)
+    const result = benchResultOf({ bench: 'read', ...sizes }, this.#rounds, this.#latency)
     // The CPU time is summed over all rounds, because the system counts it in ticks of some
     // milliseconds.
     const cpuSeconds = this.#rounds.reduce((sum, round) => sum + round.cpuSeconds, 0)

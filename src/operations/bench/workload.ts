@@ -213,7 +213,7 @@ export function readyKeyCountOf(shape: RecordShape): number {
 
 /** Returns the total size of one record's key, value and headers. */
 export function dataBytesOf({ recordSize, keys, headers }: RecordShape): number {
-  return keyBytesOf(keys) + recordSize + headerBytesOf(headers)
+  return keyBytesOf(keys) + recordSize + headersSizeOf(headers)
 }
 
 /**
@@ -224,7 +224,7 @@ export function keyBytesOf(keys: number | undefined): number {
   return keys === undefined ? 0 : `${KEY_PREFIX}${keys - 1}`.length
 }
 
-export function headerBytesOf(headers: Headers = []): number {
+export function headersSizeOf(headers: Headers = []): number {
   return headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 

@@ -7,8 +7,8 @@
 import assert from 'node:assert/strict'
 import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
-import { Pace } from './pace.ts'
-import { Replay } from './replay.ts'
+import { RateSchedule } from './pace.ts'
+import { ReplayWorkload } from './replay.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
 import { logConfigOf, repeat, warmUpBytes, type BenchResources } from './step.ts'
 import { dataBytesOf, type Workload } from './workload.ts'
@@ -36,20 +36,20 @@ export class WriteSubject implements BenchSubject {
   async prepare(): Promise<void> {
     const { partitions: length = 1, from } = this.mode
     this.#partitions = Array.from({ length }, () =>
-      this.#resources.folder.nextPartition(this.#bytesOfRound),
+      this.#resources.benchDir.nextPartition(this.#bytesOfRound),
     )
-    if (!(this.#workload instanceof Replay)) return
+    if (!(this.#workload instanceof ReplayWorkload)) return
     this.storedBytes = await this.#workload.storedBytes(this.#resources.watch)
     if (from === 'batches') await this.#workload.makeReadyBatches(this.#resources.watch)
   }
 
   async round(text: string, latency: LatencyHistogram): Promise<Round> {
     const { mode } = this
-    const { folder, watch } = this.#resources
+    const { benchDir, watch } = this.#resources
     const logs: Log[] = []
     let isDone = false
     try {
-      folder.renew(this.#partitions, this.#bytesOfRound)
+      benchDir.renew(this.#partitions, this.#bytesOfRound)
       const warmUpBytes = await this.#openAndWarmUp(logs, text)
       // Sync the warm-up now, so that the first measured fsync does not have to write it.
       if (mode.fsync !== 'never') await this.#flush(logs)
@@ -71,10 +71,10 @@ export class WriteSubject implements BenchSubject {
       for (const log of logs) {
         // A temporary or failed log is abandoned, because it is never read again and closing would
         // sync it.
-        if (folder.isTemporary || !isDone) log.abandon()
+        if (benchDir.isTemporary || !isDone) log.abandon()
         else log.close()
       }
-      for (const partition of this.#partitions) folder.discard(partition)
+      for (const partition of this.#partitions) benchDir.discard(partition)
     }
   }
 
@@ -185,7 +185,7 @@ function paced(
   workload: Workload,
 ): (tally: Tally) => Promise<void> | void {
   if (throughput === undefined) return step
-  const pace = new Pace(throughput)
+  const pace = new RateSchedule(throughput)
   return async (tally) =>
     step(tally, await pace.waitFor(Math.min(records, tally.records + workload.nextCount)))
 }

@@ -2,7 +2,7 @@
  * Finds out which topic configs a cluster accepts, by trying them. Hosted services and policies
  * forbid some configs. An objection is the error with which a cluster rejects configs.
  */
-import type { ConfigChanges } from '../../client/topic-admin.ts'
+import type { TopicConfigChanges } from '../../client/topic-admin.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
@@ -74,7 +74,7 @@ export async function acceptedConfigs(
   return configs === from && (await ask(from)) !== undefined ? all : { configs, refused }
 }
 
-export function configChanges(from: ConfigProperties, to: ConfigProperties): ConfigChanges {
+export function configChanges(from: ConfigProperties, to: ConfigProperties): TopicConfigChanges {
   return Object.fromEntries(
     Object.keys({ ...from, ...to })
       .filter((name) => from[name] !== to[name])
@@ -96,6 +96,9 @@ export function withValuesOf(
   ])
 }
 
-export function without(configs: ConfigProperties, names: readonly string[]): ConfigProperties {
+export function withoutConfigs(
+  configs: ConfigProperties,
+  names: readonly string[],
+): ConfigProperties {
   return withValuesOf(configs, {}, names)
 }

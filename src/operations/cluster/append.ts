@@ -3,15 +3,15 @@
  * The records come from a feed, a function that passes them to a sink. A preview is a second
  * reading of the same input, which lets the checks see every record before the first is sent.
  */
-import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
-import { isOfCluster } from '../../client/refusal.ts'
+import { type Cluster, type ClusterClientOptions, withCluster } from '../../client/cluster.ts'
+import { isClusterError } from '../../client/refusal.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { BrokerRefusedError, InvalidInputError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { PartitionChooser, type Placing } from '../append/partition-chooser.ts'
 import {
-  type AppendOutcome,
-  type Creation,
+  type FeedOutcome,
+  type TopicCreation,
   type FeedPreview,
   type PartitionTotals,
   type RecordFeed,
@@ -19,7 +19,7 @@ import {
   walkFeed,
   withCreation,
 } from '../append/sink.ts'
-import { isMissing } from './configure-topic.ts'
+import { isTopicMissing } from './configure-topic.ts'
 import { type BatchFeed, copyBatches } from './copy-batches.ts'
 import { deferredSink } from './deferred-sink.ts'
 import {
@@ -33,8 +33,8 @@ import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
 import { topicFactsOf } from './topic-keys.ts'
 
-type TopicTarget = ClusterOptions & { readonly topic: string }
-type Outcome = AppendOutcome<readonly PartitionTotals[]>
+type TopicTarget = ClusterClientOptions & { readonly topic: string }
+type Outcome = FeedOutcome<readonly PartitionTotals[]>
 
 export interface TopicAppendOptions extends Omit<TopicAppenderOptions, 'partitioner'> {
   /**
@@ -75,7 +75,7 @@ export function appendToTopic(
 ): Promise<Outcome> {
   const { topic } = target
   return withCluster(target, async (cluster) => {
-    const isNew = await isMissing(cluster, topic)
+    const isNew = await isTopicMissing(cluster, topic)
     const { appender, sink } = await openAppender(cluster, topic, options)
     const created = isNew ? await creationOf(cluster, topic) : undefined
     const outcome = await outcomeOf(
@@ -113,9 +113,9 @@ export function copyToCluster(
     }
     const checks = new CopyChecks(cluster, topic, { ...options, onRecord }, survey)
     let destination: DestinationTopic | undefined
-    let created: Creation | undefined
+    let created: TopicCreation | undefined
     let appender: TopicAppender | undefined
-    const ofBatches: PartitionTotals[] = []
+    const batchTotals: PartitionTotals[] = []
     const open = async (checked: CheckedDestination): Promise<DestinationTopic> => {
       destination = await checked.open()
       if (destination.isNew) created = await creationOf(cluster, topic)
@@ -138,7 +138,7 @@ export function copyToCluster(
       } else {
         const to = await open(checked)
         if (batches !== undefined && (await keepsPartitions(cluster, to, options))) {
-          send = () => batches((copied) => copyBatches(cluster, to, copied, ofBatches))
+          send = () => batches((copied) => copyBatches(cluster, to, copied, batchTotals))
         } else {
           const sink = await sinkOf(to)
           send = () => feed(sink)
@@ -148,10 +148,10 @@ export function copyToCluster(
       if (failure === checks.rejection) return { totals: [], failure }
       throw failure
     }
-    const outcome = await outcomeOf(send, () => appender?.totals ?? ofBatches.flat())
+    const outcome = await outcomeOf(send, () => appender?.totals ?? batchTotals.flat())
     const { totals } = outcome
     if (totals.length > 0 && moved.note !== undefined) onNote(moved.note)
-    const retention = destination?.formerRetention
+    const retention = destination?.previousRetention
     const creation = created && { ...created, ...(retention && { retention }) }
     return withCreation(outcome, topic, creation, onNote)
   })
@@ -169,7 +169,7 @@ async function keepsPartitions(
   )
 }
 
-async function creationOf(cluster: Cluster, topic: string): Promise<Creation> {
+async function creationOf(cluster: Cluster, topic: string): Promise<TopicCreation> {
   return { createdPartitions: (await cluster.leadersOf(topic)).partitions.length }
 }
 
@@ -253,7 +253,7 @@ class CopyChecks {
         { ...options, compressAboveBytes: compressAboveBytes(options, configs) },
       )
     } catch (error) {
-      if (!isOfCluster(error)) this.rejection = error
+      if (!isClusterError(error)) this.rejection = error
       throw error
     }
   }

@@ -135,7 +135,7 @@ export class BatchSize {
  * Returns a batch in a codec that makes it fit, or unchanged if it fits or no codec helps. Every client reads gzip, and zstd finds
  * repetitions that are further apart. Random bytes are smallest without a codec.
  */
-export function fitted(bytes: Buffer, maxBytes: number): Buffer {
+export function recompressedToFit(bytes: Buffer, maxBytes: number): Buffer {
   if (bytes.length <= maxBytes) return bytes
   const batch = batchAt(bytes)
   assert(batch instanceof RecordBatch)

@@ -1,8 +1,8 @@
 import { readAllMetadata } from '../../client/catalog.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
-import type { Place } from '../../client/place.ts'
-import { isOfCluster, refusal, TopicGoneError } from '../../client/refusal.ts'
-import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
+import type { PartitionId } from '../../client/place.ts'
+import { isClusterError, refusal, TopicGoneError } from '../../client/refusal.ts'
+import { partitionsOfTopic, ClusterPartition } from '../../client/topic-partition.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 
 export interface TopicsChoice {
@@ -28,7 +28,7 @@ export class ChosenPartitions {
    * Returns the chosen partitions that exist now, ordered by topic and number.
    * @throws BrokerRefusedError for a name or an expression that matches nothing
    */
-  async first(): Promise<readonly TopicPartition[]> {
+  async findInitial(): Promise<readonly ClusterPartition[]> {
     const cluster = this.#cluster
     const { topics, partition } = this.#choice
     const listed = await cluster.retrying(() => this.#listed())
@@ -38,7 +38,7 @@ export class ChosenPartitions {
       const hint = `${unmatched.hint} (a cluster lists only the topics that the user may DESCRIBE)`
       throw refusal('UNKNOWN_TOPIC_OR_PARTITION', unmatched.message, { hint })
     }
-    const partitionsOf = (topic: string): Promise<TopicPartition[]> =>
+    const partitionsOf = (topic: string): Promise<ClusterPartition[]> =>
       partitionsOfTopic(cluster, topic, { partition }).catch((error: unknown) => {
         if (error instanceof TopicGoneError && !topics.isNamed(topic)) return []
         throw error
@@ -50,11 +50,11 @@ export class ChosenPartitions {
    * Looks the chosen partitions up again, without retries, for a reader that follows. Throws
    * BrokerRefusedError if a topic was replaced, unless the client has `outlivesTopics`.
    */
-  async later(): Promise<readonly TopicPartition[]> {
+  async findAgain(): Promise<readonly ClusterPartition[]> {
     const cluster = this.#cluster
-    const partitionsOf = async (topic: string): Promise<TopicPartition[]> => {
+    const partitionsOf = async (topic: string): Promise<ClusterPartition[]> => {
       const leaders = await cluster.currentLeadersOf(topic)
-      return leaders.partitions.map((_, at) => new TopicPartition(cluster, topic, at, leaders))
+      return leaders.partitions.map((_, at) => new ClusterPartition(cluster, topic, at, leaders))
     }
     const topics = this.#topicsOf(await this.#listed().catch(noneForNow))
     const all = await Promise.all(topics.map((topic) => partitionsOf(topic).catch(noneForNow)))
@@ -65,7 +65,7 @@ export class ChosenPartitions {
    * Lists all partitions that the user may see. The list is empty unless the choice has a regular
    * expression.
    */
-  async #listed(): Promise<readonly Place[]> {
+  async #listed(): Promise<readonly PartitionId[]> {
     if (!this.#choice.topics.hasExpressions) return []
     const { topics } = await readAllMetadata(this.#cluster)
     return topics.flatMap(({ name: topic, partitions }) =>
@@ -73,11 +73,11 @@ export class ChosenPartitions {
     )
   }
 
-  #topicsOf(listed: readonly Place[]): readonly string[] {
+  #topicsOf(listed: readonly PartitionId[]): readonly string[] {
     return this.#choice.topics.chosenOf(listed.filter(this.#hasNumber).map(({ topic }) => topic))
   }
 
-  readonly #hasNumber = ({ partition }: Place): boolean =>
+  readonly #hasNumber = ({ partition }: PartitionId): boolean =>
     partition === (this.#choice.partition ?? partition)
 }
 
@@ -86,6 +86,6 @@ export class ChosenPartitions {
  * fetches report it.
  */
 function noneForNow(error: unknown): never[] {
-  if (error instanceof TopicGoneError || (isOfCluster(error) && isRetriable(error))) return []
+  if (error instanceof TopicGoneError || (isClusterError(error) && isRetriable(error))) return []
   throw error
 }

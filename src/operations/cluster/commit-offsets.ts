@@ -1,6 +1,6 @@
 import type { Cluster } from '../../client/cluster.ts'
-import { commitGroupOffsets, type OffsetToCommit } from '../../client/group-coordinator.ts'
-import { isOfCluster } from '../../client/refusal.ts'
+import { commitGroupOffsets, type AdminOffsetCommit } from '../../client/group-coordinator.ts'
+import { isClusterError } from '../../client/refusal.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 
@@ -11,12 +11,12 @@ import type { KafkatsError } from '../../base/errors.ts'
  */
 export async function commitToCluster(
   cluster: Cluster,
-  offsets: readonly (OffsetToCommit & { readonly groupId: string })[],
+  offsets: readonly (AdminOffsetCommit & { readonly groupId: string })[],
 ): Promise<ReadonlyMap<string, KafkatsError>> {
   const failures = new Map<string, KafkatsError>()
   await mapInChunks([...Map.groupBy(offsets, ({ groupId }) => groupId)], ([groupId, own]) =>
     commitGroupOffsets(cluster, groupId, own).catch((error: unknown) => {
-      if (!isOfCluster(error)) throw error
+      if (!isClusterError(error)) throw error
       failures.set(groupId, error)
     }),
   )

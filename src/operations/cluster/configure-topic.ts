@@ -10,19 +10,19 @@ import { refusal, unlessRefused } from '../../client/refusal.ts'
 import {
   alterTopicConfigs,
   awaitTopicConfigs,
-  createsForProducers,
+  autoCreatesTopics,
   createTopic,
   describeTopicConfigs,
-  type TopicConfigs,
+  type DescribedTopicConfigs,
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   findRemovingChange,
-  type FormerRetention,
-  formerRetention,
+  type PreviousRetention,
+  previousRetention,
   isSameConfig,
-  POLICY,
+  CLEANUP_POLICY,
   retentionOff,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
@@ -32,7 +32,7 @@ import {
   RetentionLimits,
   type SourceRetention,
 } from '../append/retention-limits.ts'
-import { acceptedConfigs, objectionTo, without } from './accepted-configs.ts'
+import { acceptedConfigs, objectionTo, withoutConfigs } from './accepted-configs.ts'
 import type { InputSurvey } from './input-survey.ts'
 import type { SourceCompaction } from './source-compaction.ts'
 
@@ -55,13 +55,13 @@ export interface TopicOptions {
 }
 
 /** The state of the destination topic, either as planned or after the plan was applied. */
-export interface TopicState {
+export interface DestinationState {
   /** Whether the command creates the topic. */
   readonly isNew: boolean
   /** How many partitions are written to; undefined if the cluster does not tell that before it has created the topic. */
   readonly partitions: number | undefined
   /** The configs as the cluster describes them; undefined if the user may not see them. */
-  readonly described: TopicConfigs | undefined
+  readonly described: DescribedTopicConfigs | undefined
   /** The configs that the command sets. */
   readonly changes: ConfigProperties
   /**
@@ -72,22 +72,22 @@ export interface TopicState {
    * The retention that the topic would otherwise have had. It is present if the command turns
    * retention off.
    */
-  readonly formerRetention?: FormerRetention | undefined
+  readonly previousRetention?: PreviousRetention | undefined
   /** The reason why the retention of a new topic could not be turned off. */
   readonly objection?: string | undefined
 }
 
 /** The state that a topic would have after the command. Only {@link apply} changes the cluster. */
-export interface TopicPlan extends TopicState {
+export interface DestinationPlan extends DestinationState {
   /**
    * Creates or configures the topic.
    * @returns the actual state; undefined if another client has created the topic meanwhile
    */
-  readonly apply: () => Promise<TopicState | undefined>
+  readonly apply: () => Promise<DestinationState | undefined>
 }
 
 /** The configs of a topic, as far as they are known. */
-export function knownConfigs({ described, changes }: TopicState): ConfigProperties {
+export function knownConfigs({ described, changes }: DestinationState): ConfigProperties {
   return described?.effective ?? changes
 }
 
@@ -97,12 +97,12 @@ export function knownConfigs({ described, changes }: TopicState): ConfigProperti
  * failing; InvalidArgumentError if the options do not fit the topic, or could remove records that
  * it has
  */
-export async function planTopic(
+export async function planDestinationTopic(
   cluster: Cluster,
   name: string,
   options: TopicOptions,
-): Promise<TopicPlan> {
-  const plan = (await isMissing(cluster, name)) ? planCreation : planChanges
+): Promise<DestinationPlan> {
+  const plan = (await isTopicMissing(cluster, name)) ? planCreation : planChanges
   return plan(cluster, name, options)
 }
 
@@ -114,7 +114,7 @@ async function planCreation(
   cluster: Cluster,
   name: string,
   options: TopicOptions,
-): Promise<TopicPlan> {
+): Promise<DestinationPlan> {
   const { partition, partitions, configs: given, survey, now, onNote } = options
   const { sourceCompaction, sourceRetention } = options
   const validate = (configs: ConfigProperties): ReturnType<typeof createTopic> =>
@@ -136,10 +136,10 @@ async function planCreation(
     if (objection === undefined) changes = all
     return objection?.message
   }
-  const describedNow = (): TopicConfigs | undefined =>
+  const describedNow = (): DescribedTopicConfigs | undefined =>
     planned && Object.keys(planned.effective).length > 0 ? planned : undefined
 
-  const compaction = given[POLICY] === undefined ? sourceCompaction : undefined
+  const compaction = given[CLEANUP_POLICY] === undefined ? sourceCompaction : undefined
   // A topic that was made compacted later may have records without a key, which it would not take now.
   const mayCompact = compaction?.isGuess === false && !survey.hasKeyless
   const isCompacted = mayCompact && (await add(compaction.configs)) === undefined
@@ -169,7 +169,7 @@ async function planCreation(
   const objection = turnsOff ? await add(off) : undefined
 
   const isByProducer = !isAskedFor && changes === given
-  if (!isAskedFor && !isByProducer && (await createsForProducers(cluster)) === false)
+  if (!isAskedFor && !isByProducer && (await autoCreatesTopics(cluster)) === false)
     throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`, {
       hint: '--partitions N creates it',
     })
@@ -185,7 +185,7 @@ async function planCreation(
     accepted,
     objection,
   }
-  const withRetention = (state: TopicState): TopicState =>
+  const withRetention = (state: DestinationState): DestinationState =>
     turnsOff && objection === undefined ? afterTurningOff(state, off, inherited) : state
   return {
     ...withRetention(plan),
@@ -207,7 +207,7 @@ async function planChanges(
   cluster: Cluster,
   name: string,
   { partition, partitions, configs: given, onNote }: TopicOptions,
-): Promise<TopicPlan> {
+): Promise<DestinationPlan> {
   const { length } = await partitionsOfTopic(cluster, name, { partition })
   if (length !== (partitions ?? length)) {
     throw new InvalidArgumentError(
@@ -257,9 +257,9 @@ async function planChanges(
 export async function turnRetentionOff(
   cluster: Cluster,
   name: string,
-  topic: TopicState,
-): Promise<TopicState> {
-  const off = without(retentionOff(knownConfigs(topic), {}), topic.accepted)
+  topic: DestinationState,
+): Promise<DestinationState> {
+  const off = withoutConfigs(retentionOff(knownConfigs(topic), {}), topic.accepted)
   try {
     const described = await setConfigs(cluster, name, off, topic.described)
     const changed = { ...topic, described, changes: { ...topic.changes, ...off } }
@@ -275,13 +275,13 @@ export async function turnRetentionOff(
  * services accept a config, and then cap or ignore it.
  */
 function afterTurningOff(
-  topic: TopicState,
+  topic: DestinationState,
   off: ConfigProperties,
   own: ConfigProperties,
-): TopicState {
+): DestinationState {
   const configs = knownConfigs(topic)
   return Object.keys(off).every((name) => (configs[name] ?? '-1') === '-1')
-    ? { ...topic, formerRetention: formerRetention(off, own) }
+    ? { ...topic, previousRetention: previousRetention(off, own) }
     : { ...topic, objection: 'the cluster has kept a limit' }
 }
 
@@ -304,8 +304,8 @@ async function setConfigs(
   cluster: Cluster,
   topic: string,
   changes: ConfigProperties,
-  before: TopicConfigs | undefined,
-): Promise<TopicConfigs | undefined> {
+  before: DescribedTopicConfigs | undefined,
+): Promise<DescribedTopicConfigs | undefined> {
   if (Object.keys(changes).length === 0) return before
   await alterTopicConfigs(cluster, topic, changes)
   return before && awaitTopicConfigs(cluster, topic, before, changes)
@@ -320,7 +320,7 @@ function isForbidden(error: unknown): error is BrokerRefusedError {
   )
 }
 
-export async function isMissing(cluster: Cluster, topic: string): Promise<boolean> {
+export async function isTopicMissing(cluster: Cluster, topic: string): Promise<boolean> {
   try {
     await cluster.leadersOf(topic)
     return false
@@ -349,7 +349,7 @@ async function requireAllowed(
 
 function deviationText(
   [name, value]: readonly [string, string],
-  described: TopicConfigs | undefined,
+  described: DescribedTopicConfigs | undefined,
 ): string | undefined {
   const actual = described?.effective[name]
   if (described === undefined || isSameConfig(value, actual)) return undefined

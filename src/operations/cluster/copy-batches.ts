@@ -46,7 +46,7 @@ export async function copyBatches(
   const partitions = await partitionsOfTopic(cluster, name)
   const producer = await newProducer(cluster)
   const topic = new TopicProducer(cluster, producer !== undefined)
-  const openCount = openCountOf(readers.map(({ source }) => source.folder?.fs))
+  const openCount = openCountOf(readers.map(({ source }) => source.partitionDir?.fs))
   const size = BatchSize.within({ configs, partitions: openCount, usesPool: false })
   const flush = (): Promise<void> => {
     for (const { sender } of transfers) sender.flush()
@@ -59,7 +59,7 @@ export async function copyBatches(
     const sender = new PartitionSender(to, {
       producer,
       compresses: true,
-      ownsBatches: reader.source.folder === undefined,
+      ownsBatches: reader.source.partitionDir === undefined,
       maxBatchBytes: maxBatchBytes(configs),
       size,
       openCount,

@@ -2,14 +2,14 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { InvalidConfigError, KafkatsError } from '../../base/errors.ts'
-import { Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
+import { Cluster, type ClusterClientOptions, withCluster } from '../../client/cluster.ts'
 import { listOffsets } from '../../client/list-offsets.ts'
-import type { Place } from '../../client/place.ts'
+import type { PartitionId } from '../../client/place.ts'
 import { unlessRefused } from '../../client/refusal.ts'
-import { describeTopicConfigs, type TopicConfigs } from '../../client/topic-admin.ts'
+import { describeTopicConfigs, type DescribedTopicConfigs } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
-import { hasPolicy, POLICY } from '../../internal-topics/placement/destination-configs.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import { hasPolicy, CLEANUP_POLICY } from '../../internal-topics/placement/destination-configs.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import type { SourceRetention } from '../append/retention-limits.ts'
 import type { CopySource } from '../copy/chosen-records.ts'
 import { compareTopics, type TopicComparison } from './other-cluster.ts'
@@ -38,10 +38,10 @@ const SOURCE_HINT =
 export async function openCopySource(
   from: {
     readonly topic: string
-    readonly connection: ClusterOptions | undefined
+    readonly connection: ClusterClientOptions | undefined
     readonly isFiltered: boolean
   },
-  to: ClusterOptions & { readonly topic: string },
+  to: ClusterClientOptions & { readonly topic: string },
 ): Promise<ClusterCopySource> {
   const { topic, connection } = from
   const cluster = await (connection === undefined
@@ -51,7 +51,7 @@ export async function openCopySource(
     const sources = await sourcesOfTopic(cluster, { topic })
     const partitions = await partitionsOfTopic(cluster, topic)
     const offsets = new TopicOffsets(cluster, partitions)
-    const ends = new Map<RecordSource, bigint>()
+    const ends = new Map<PartitionSource, bigint>()
     for (const from of partitions) {
       const { endOffset = 0n } = await offsets.listingFor(from).rangeOf(from, {})
       const source = sources[from.partition]
@@ -94,7 +94,7 @@ export async function openCopySource(
  * older has arrived late, as a dead letter does, and the source keeps it for as long as the records
  * before it.
  */
-async function firstTimestampOf(cluster: Cluster, places: readonly Place[]): Promise<bigint> {
+async function firstTimestampOf(cluster: Cluster, places: readonly PartitionId[]): Promise<bigint> {
   const first = { timestamp: 0n }
   const listed = await listOffsets(cluster, places, [first])
   return listed
@@ -115,8 +115,8 @@ function throwAsSource(error: unknown): never {
 }
 
 /** Returns the compaction configs of a topic, or undefined if it is not compacted. */
-function compactionOf({ effective, own }: TopicConfigs): SourceCompaction | undefined {
-  const policy = effective[POLICY]
+function compactionOf({ effective, own }: DescribedTopicConfigs): SourceCompaction | undefined {
+  const policy = effective[CLEANUP_POLICY]
   if (policy === undefined || !hasPolicy(effective, 'compact')) return undefined
-  return { configs: { ...lagsOf(own), [POLICY]: policy }, isGuess: false }
+  return { configs: { ...lagsOf(own), [CLEANUP_POLICY]: policy }, isGuess: false }
 }

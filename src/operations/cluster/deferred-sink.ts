@@ -1,5 +1,5 @@
 import type { InputRows } from '../../records/input-table.ts'
-import { HoldingSink } from '../append/holding-sink.ts'
+import { GatedSink } from '../append/holding-sink.ts'
 import type { RecordSink } from '../append/sink.ts'
 
 /**
@@ -12,7 +12,7 @@ export function deferredSink(
   open: () => Promise<RecordSink>,
 ): RecordSink {
   let opened: RecordSink | undefined
-  const holding = new HoldingSink(
+  const buffering = new GatedSink(
     passingTo(() => opened),
     {
       firstWaiting: ({ start, end }) => (opened === undefined ? start : end),
@@ -20,7 +20,7 @@ export function deferredSink(
     },
   )
   return passingTo(
-    () => holding,
+    () => buffering,
     (rows) => (opened === undefined ? onEarly(rows) : undefined),
   )
 }

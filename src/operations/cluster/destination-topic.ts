@@ -8,21 +8,21 @@
  */
 import type { Cluster } from '../../client/cluster.ts'
 import {
-  type FormerRetention,
+  type PreviousRetention,
   hasPolicy,
   isSameConfig,
-  RETENTION,
+  RETENTION_CONFIGS,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { HoldingSink } from '../append/holding-sink.ts'
+import { GatedSink } from '../append/holding-sink.ts'
 import { PrecedingRecords, type RowTimes } from '../append/preceding-records.ts'
 import {
   type Excess,
   excessText,
-  type Extent,
-  extentOf,
+  type AgeAndSize,
+  ageAndSizeOf,
   isStoredUncompressed,
   RetentionError,
   retentionIn,
@@ -31,10 +31,10 @@ import {
 import type { RecordSink } from '../append/sink.ts'
 import {
   knownConfigs,
-  planTopic,
+  planDestinationTopic,
   sharingPartitions,
   type TopicOptions,
-  type TopicState,
+  type DestinationState,
   turnRetentionOff,
 } from './configure-topic.ts'
 import { listPrecedingRecords } from './preceding-records.ts'
@@ -86,7 +86,7 @@ export class DestinationTopic {
   readonly #cluster: Cluster
   readonly name: string
   readonly #options: DestinationOptions
-  #state: TopicState
+  #state: DestinationState
   /**
    * Which partitions have recent records that protect older ones. It is undefined until the input
    * has an old record.
@@ -98,7 +98,7 @@ export class DestinationTopic {
     cluster: Cluster,
     name: string,
     options: DestinationOptions,
-    state: TopicState,
+    state: DestinationState,
   ) {
     this.#cluster = cluster
     this.name = name
@@ -117,7 +117,7 @@ export class DestinationTopic {
     name: string,
     options: DestinationOptions,
   ): Promise<CheckedDestination> {
-    const plan = await planTopic(cluster, name, options)
+    const plan = await planDestinationTopic(cluster, name, options)
     const topic = new DestinationTopic(cluster, name, options, plan)
     await topic.#check(plan.isNew)
     const open = async (): Promise<DestinationTopic> => {
@@ -126,7 +126,8 @@ export class DestinationTopic {
       topic.#state = state
       if (!isAsPlanned(state, plan)) {
         await topic.#check(false).catch((error: unknown) => {
-          if (state.formerRetention) options.onNote(`${name} was created with retention turned off`)
+          if (state.previousRetention)
+            options.onNote(`${name} was created with retention turned off`)
           throw error
         })
       }
@@ -145,8 +146,8 @@ export class DestinationTopic {
    * The retention that the topic would otherwise have had; undefined unless retention was turned
    * off.
    */
-  get formerRetention(): FormerRetention | undefined {
-    return this.#state.formerRetention
+  get previousRetention(): PreviousRetention | undefined {
+    return this.#state.previousRetention
   }
 
   /**
@@ -156,8 +157,8 @@ export class DestinationTopic {
    */
   guard(sink: RecordSink): RecordSink {
     const { mustWait, wait } = this.#gate(() => sink.flush())
-    return new HoldingSink(sink, {
-      firstWaiting: (rows) => (mustWait(extentOf(rows)) ? rows.start : rows.end),
+    return new GatedSink(sink, {
+      firstWaiting: (rows) => (mustWait(ageAndSizeOf(rows)) ? rows.start : rows.end),
       wait,
     })
   }
@@ -189,14 +190,14 @@ export class DestinationTopic {
    * some records are sent, and `wait` does that.
    */
   #gate(flush: () => void | Promise<void>): {
-    readonly mustWait: (extent: Extent) => boolean
+    readonly mustWait: (extent: AgeAndSize) => boolean
     readonly wait: () => Promise<void>
   } {
     let check = this.#arrivalCheck()
     return {
       mustWait: (extent) => check(extent),
       wait: async () => {
-        if (this.#mayFollow) {
+        if (this.#allowsOldAfterRecent) {
           // The leaders must have the earlier records of this command before they are asked.
           await flush()
           await this.#listPreceding()
@@ -226,7 +227,7 @@ export class DestinationTopic {
    * Whether old records are allowed in partitions where recent ones precede them. A new topic has
    * its retention turned off for them instead.
    */
-  get #mayFollow(): boolean {
+  get #allowsOldAfterRecent(): boolean {
     return !this.#state.isNew && this.#limits(Infinity).letsOldFollow
   }
 
@@ -239,7 +240,7 @@ export class DestinationTopic {
    */
   #limits(
     partitions: number,
-    ignored = this.#options.acceptLoss ? RETENTION : this.#state.accepted,
+    ignored = this.#options.acceptLoss ? RETENTION_CONFIGS : this.#state.accepted,
   ): RetentionLimits {
     const { sourceRetention, now } = this.#options
     return new RetentionLimits(this.configs, { ignored, partitions, sourceRetention, now })
@@ -253,9 +254,11 @@ export class DestinationTopic {
     // The size limit is not checked for a pipe, which may be endless.
     const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.configs)
     const limits = this.#limits(hasSize ? (partitions ?? Infinity) : Infinity)
-    const excess = this.#mayFollow ? limits.findTooMany(survey.bytes) : limits.findExcess(survey)
+    const excess = this.#allowsOldAfterRecent
+      ? limits.findTooMany(survey.bytes)
+      : limits.findExcess(survey)
     if (excess !== undefined) throw this.#refusal('no record was sent', excess)
-    if (!this.#mayFollow || survey.oldestTime >= limits.oldBefore) return
+    if (!this.#allowsOldAfterRecent || survey.oldestTime >= limits.oldBefore) return
     const { oldBefore, keeps } = await this.#listPreceding()
     if (keeps.every(Boolean)) return
     const trial = new PrecedingRecords(oldBefore, keeps)
@@ -284,10 +287,10 @@ export class DestinationTopic {
    * Returns a check for each group of rows that arrives. The check returns true if the cluster must
    * be asked or changed first, and throws for rows that retention would delete.
    */
-  #arrivalCheck(): (extent: Extent) => boolean {
-    const { isNew, partitions = 1, formerRetention, objection, accepted } = this.#state
+  #arrivalCheck(): (extent: AgeAndSize) => boolean {
+    const { isNew, partitions = 1, previousRetention, objection, accepted } = this.#state
     const { acceptLoss, now, onNote } = this.#options
-    const mayTurnOff = isNew && formerRetention === undefined && objection === undefined
+    const mayTurnOff = isNew && previousRetention === undefined && objection === undefined
     // A topic with a size limit is often fed by an endless pipe, so the bytes count only for a
     // topic that the command has created.
     const limits = mayTurnOff
@@ -303,7 +306,8 @@ export class DestinationTopic {
       const excess = limits.findExcess(extent)
       if (excess !== undefined) {
         if (mayTurnOff) return true
-        if (!this.#mayFollow) throw this.#refusal('the remaining records were not sent', excess)
+        if (!this.#allowsOldAfterRecent)
+          throw this.#refusal('the remaining records were not sent', excess)
         if (this.#preceding === undefined || now() > this.#listedAtMs + listingMs) return true
       }
       const unjudged = noted?.findExcess(extent)
@@ -367,7 +371,7 @@ export class DestinationTopic {
   }
 }
 
-function isAsPlanned(state: TopicState, plan: TopicState): boolean {
+function isAsPlanned(state: DestinationState, plan: DestinationState): boolean {
   const planned = plan.described?.effective ?? {}
   return (
     state.partitions === plan.partitions &&

@@ -1,8 +1,8 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { TopicGoneError } from '../../client/refusal.ts'
-import type { TopicPartition } from '../../client/topic-partition.ts'
+import type { ClusterPartition } from '../../client/topic-partition.ts'
 import { changeNote } from '../../sources/read/change-notes.ts'
-import type { ReadEvent, SourcePass } from '../../sources/read/record-pass.ts'
+import type { ReadEvent, PartitionPass } from '../../sources/read/record-pass.ts'
 
 /** The state of a topic with one topic id, from its first lookup on. */
 interface FollowedTopic {
@@ -20,13 +20,13 @@ interface FollowedTopic {
  * because a broker whose metadata lags also reports a topic as missing. A topic with another id is
  * a new one.
  */
-export class FollowedTopics {
+export class FollowedClusterTopics {
   readonly #byName = new Map<string, FollowedTopic>()
-  readonly #topicOf = new WeakMap<TopicPartition, FollowedTopic>()
+  readonly #topicOf = new WeakMap<ClusterPartition, FollowedTopic>()
   readonly #notes: ReadEvent[] = []
 
   /** Takes the result of a lookup, and returns the partitions that no earlier one had. */
-  newOf(found: readonly TopicPartition[]): TopicPartition[] {
+  newPartitionsOf(found: readonly ClusterPartition[]): ClusterPartition[] {
     return [...Map.groupBy(found, ({ topic }) => topic)].flatMap(([name, partitions]) => {
       const topic = this.#found(name, partitions[0]?.topicId ?? ZERO_UUID)
       const added = partitions.filter(({ partition }) => !topic.partitions.has(partition))
@@ -70,41 +70,41 @@ export class FollowedTopics {
    * instead of pausing, without a note
    */
   async open(
-    from: TopicPartition,
+    from: ClusterPartition,
     follow: boolean,
-    open: () => Promise<SourcePass>,
-  ): Promise<SourcePass> {
+    open: () => Promise<PartitionPass>,
+  ): Promise<PartitionPass> {
     const topic = this.#topicOf.get(from)
     if (topic === undefined) return open()
-    let pass: SourcePass | undefined
+    let pass: PartitionPass | undefined
     let missedAtCount = 0
-    const isResting = (): boolean => topic.isReplaced || missedAtCount === topic.foundCount
-    const rest = (error: unknown): void => {
+    const isPaused = (): boolean => topic.isReplaced || missedAtCount === topic.foundCount
+    const pause = (error: unknown): void => {
       if (!(error instanceof TopicGoneError)) throw error
       missedAtCount = topic.foundCount
       if (!topic.isMissing && !topic.isReplaced)
         this.#note(`the topic ${from.topic} was deleted; waiting until it exists again`)
       topic.isMissing = true
     }
-    const begin = (): Promise<void> => open().then((opened) => void (pass = opened), rest)
-    const next: SourcePass['next'] = () => {
+    const begin = (): Promise<void> => open().then((opened) => void (pass = opened), pause)
+    const next: PartitionPass['next'] = () => {
       if (follow && this.#notes.length > 0) return this.#notes.shift()
       if (topic.isReplaced) pass?.close()
-      if (isResting()) return undefined
+      if (isPaused()) return undefined
       if (pass === undefined) return begin().then(next)
       const event = pass.next()
       return event instanceof Promise
-        ? event.catch((error: unknown) => (rest(error), next()))
+        ? event.catch((error: unknown) => (pause(error), next()))
         : event
     }
     await begin()
     return {
       get isDone() {
-        return isResting() ? !follow : pass?.isDone === true
+        return isPaused() ? !follow : pass?.isDone === true
       },
       next,
-      nextWindow: () => (isResting() ? undefined : pass?.nextWindow()),
-      refresh: () => (isResting() ? undefined : pass?.refresh()),
+      nextWindow: () => (isPaused() ? undefined : pass?.nextWindow()),
+      refresh: () => (isPaused() ? undefined : pass?.refresh()),
       close: () => pass?.close(),
     }
   }

@@ -8,7 +8,7 @@ import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { RecordTooLargeError } from '../../base/errors.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
-import { namingInput } from '../../records/input-place.ts'
+import { withInputPlace } from '../../records/input-place.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   type ConfigProperties,
@@ -21,9 +21,9 @@ import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
 import { DEFAULT_BATCH_BYTES } from '../append/batch-growth.ts'
 import { originFinder } from '../append/exported-rows.ts'
 import { type FeedPreview, walkFeed } from '../append/sink.ts'
-import { fitted } from './batch-size.ts'
+import { recompressedToFit } from './batch-size.ts'
 import type { OnPlaced } from './destination-topic.ts'
-import { type InputSurvey, keep, type KeptRecord } from './input-survey.ts'
+import { type InputSurvey, keptRecordAt, type KeptRecord } from './input-survey.ts'
 import type { TopicAppenderOptions } from './topic-appender.ts'
 import { topicFactsOf } from './topic-keys.ts'
 
@@ -83,7 +83,7 @@ export async function checkInput<
   if (survey.largestBytes > safeFieldBytes) {
     await walkFeed(await preview(), ({ table, start, end }) => {
       for (let row = start; row < end; row++) {
-        if (table.fieldsSize(row) > safeFieldBytes) limits?.ensureAccepts(keep(table, row))
+        if (table.fieldsSize(row) > safeFieldBytes) limits?.ensureAccepts(keptRecordAt(table, row))
       }
     })
   }
@@ -184,7 +184,7 @@ class TopicLimits {
     builder.append(record.timestamp, record)
     try {
       const plan = planLeaderAppend(
-        fitted(builder.build() ?? Buffer.alloc(0), compressAboveBytes),
+        recompressedToFit(builder.build() ?? Buffer.alloc(0), compressAboveBytes),
         {
           config: this.#config,
           origin: 'client',
@@ -197,7 +197,7 @@ class TopicLimits {
       )
       if (plan !== undefined) ensureFitsSegment({ config: this.#config }, plan)
     } catch (error) {
-      const named = namingInput(error, () => record.place, 1)
+      const named = withInputPlace(error, () => record.place, 1)
       if (!(named instanceof RecordTooLargeError)) throw named
       // The hint does not suggest raising the limit of an existing topic, because its consumers may
       // rely on it.

@@ -2,7 +2,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import type { InputPlace } from '../../records/input-place.ts'
 import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
-import { type Extent, extentOf } from '../append/retention-limits.ts'
+import { type AgeAndSize, ageAndSizeOf } from '../append/retention-limits.ts'
 
 /**
  * A record of the input that is kept for later checks, with its position in the input for error
@@ -18,7 +18,7 @@ export interface KeptRecord extends InputRecord {
  * and the records that a topic would refuse first, whatever its configs are: the largest, the
  * oldest, the newest, and one without a key.
  */
-export class InputSurvey implements Extent {
+export class InputSurvey implements AgeAndSize {
   oldestTime = MAX_INT64
   bytes = 0
   count = 0
@@ -31,7 +31,7 @@ export class InputSurvey implements Extent {
 
   readonly add = (rows: InputRows): void => {
     const { table, start, end } = rows
-    const { oldestTime, bytes: rowsBytes } = extentOf(rows)
+    const { oldestTime, bytes: rowsBytes } = ageAndSizeOf(rows)
     if (oldestTime < this.oldestTime) this.oldestTime = oldestTime
     this.bytes += rowsBytes
     this.count += end - start
@@ -41,16 +41,16 @@ export class InputSurvey implements Extent {
       this.#newest?.timestamp ?? NO_TIMESTAMP,
     ]
     for (let row = start; row < end; row++) {
-      if (!table.hasKey(row)) this.#keyless ??= keep(table, row)
+      if (!table.hasKey(row)) this.#keyless ??= keptRecordAt(table, row)
       const bytes = table.fieldsSize(row)
       if (bytes > this.largestBytes) [this.largestBytes, largest] = [bytes, row]
       const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
       if (timestamp < least && timestamp !== NO_TIMESTAMP) [least, oldest] = [timestamp, row]
       if (timestamp > most) [most, newest] = [timestamp, row]
     }
-    if (largest >= 0) this.#largest = keep(table, largest)
-    if (oldest >= 0) this.#oldest = keep(table, oldest)
-    if (newest >= 0) this.#newest = keep(table, newest)
+    if (largest >= 0) this.#largest = keptRecordAt(table, largest)
+    if (oldest >= 0) this.#oldest = keptRecordAt(table, oldest)
+    if (newest >= 0) this.#newest = keptRecordAt(table, newest)
   }
 
   get hasKeyless(): boolean {
@@ -62,7 +62,7 @@ export class InputSurvey implements Extent {
   }
 }
 
-export function keep(table: InputTable, row: number): KeptRecord {
+export function keptRecordAt(table: InputTable, row: number): KeptRecord {
   const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
   return { ...table.recordAt(row), timestamp, place: table.placeOf(row) }
 }

@@ -1,5 +1,5 @@
-import type { OffsetRange } from '../../client/batch-fetcher.ts'
-import type { SourcePass } from '../../sources/read/record-pass.ts'
+import type { FetchRange } from '../../client/batch-fetcher.ts'
+import type { PartitionPass } from '../../sources/read/record-pass.ts'
 
 /**
  * Returns the offset at which the last `last` records of a range begin, in a partition of a running
@@ -8,9 +8,9 @@ import type { SourcePass } from '../../sources/read/record-pass.ts'
  * @param read opens a read of a range
  */
 export async function startOfLast(
-  { startOffset: logStartOffset, endOffset = logStartOffset }: OffsetRange,
+  { startOffset: logStartOffset, endOffset = logStartOffset }: FetchRange,
   last: number,
-  read: (range: OffsetRange) => SourcePass,
+  read: (range: FetchRange) => PartitionPass,
 ): Promise<bigint> {
   if (last === 0) return endOffset
   let size = BigInt(last)
@@ -30,7 +30,7 @@ export async function startOfLast(
   return logStartOffset
 }
 
-async function* offsetsIn(pass: SourcePass): AsyncGenerator<bigint, void, void> {
+async function* offsetsIn(pass: PartitionPass): AsyncGenerator<bigint, void, void> {
   try {
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind !== 'batch') continue

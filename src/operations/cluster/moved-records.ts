@@ -1,4 +1,4 @@
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { parsePartitionDir } from '../../storage/index.ts'
 
 /** Counts the records that a partitioner sends to another partition than the one they came from. */
 export class MovedRecords {
@@ -15,7 +15,7 @@ export class MovedRecords {
   add(from: string | undefined, to: number | undefined): void {
     if (from !== this.#from) {
       this.#from = from
-      this.#fromPartition = parsePartitionFolder(from ?? '')?.partition
+      this.#fromPartition = parsePartitionDir(from ?? '')?.partition
     }
     if (to !== undefined && to !== (this.#fromPartition ?? to)) this.#count++
   }

@@ -11,13 +11,13 @@ import { hasPolicy } from '../../internal-topics/placement/destination-configs.t
 import type { ConfigProperties } from '../../storage/index.ts'
 import { retentionIn } from '../append/retention-limits.ts'
 import { maxBatchBytes } from './batch-size.ts'
-import { isMissing } from './configure-topic.ts'
+import { isTopicMissing } from './configure-topic.ts'
 
 /** The config that limits how far a record's timestamp may lie in the future. */
 const AHEAD = 'message.timestamp.after.max.ms'
 
 /** The topic that is copied. */
-export interface SourceTopic {
+export interface CopySourceTopic {
   readonly topicId: string
   readonly partitions: number
   /** The topic's effective configs; undefined if the user may not see them. */
@@ -43,12 +43,12 @@ export interface TopicComparison {
  * @param cluster the cluster of the destination, which may be the source's too
  */
 export async function compareTopics(
-  source: SourceTopic,
+  source: CopySourceTopic,
   cluster: Cluster,
   name: string,
 ): Promise<TopicComparison> {
   const { partitions, configs } = source
-  if (await isMissing(cluster, name)) {
+  if (await isTopicMissing(cluster, name)) {
     const topic = { name, partitions, configs: retentionIn(configs) }
     const planned = await unlessRefused(createTopic(cluster, topic, { validateOnly: true }))
     // A new topic gets the compaction of its source only if all records have keys.

@@ -7,7 +7,7 @@
  * `TableGaps` detects (operations/cluster/table-gaps.ts).
  */
 import { CorruptBatchError } from '../../base/errors.ts'
-import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/record-pass.ts'
+import type { ReadEvent, SelectedBatch, PartitionPass } from '../../sources/read/record-pass.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 import { stopNote } from '../../sources/read/committed-records.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
@@ -20,7 +20,7 @@ import {
 import type { Batch } from '../../records/batch.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import type { Isolation } from '../../client/topic-fetcher.ts'
+import type { FetchIsolation } from '../../client/topic-fetcher.ts'
 import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
 import { TableGaps } from './table-gaps.ts'
 
@@ -28,7 +28,9 @@ import { TableGaps } from './table-gaps.ts'
  * Returns the isolation level for the Fetch requests of a selection. The level `default` becomes
  * `read_committed`, because a running cluster may still abort any open transaction.
  */
-export function fetchIsolationOf({ isolation = 'read_uncommitted' }: SourceSelection): Isolation {
+export function fetchIsolationOf({
+  isolation = 'read_uncommitted',
+}: SourceSelection): FetchIsolation {
   return isolation === 'default' ? 'read_committed' : isolation
 }
 
@@ -52,7 +54,7 @@ export interface FetchedPart {
  * Turns the fetched batches of a partition into the events of a read, and applies the selection as
  * a read of a partition directory does.
  */
-export class PartitionReader implements SourcePass {
+export class PartitionReader implements PartitionPass {
   #batches: BatchFetcher
   readonly #selection: SourceSelection
   #window: RecordWindow
@@ -119,14 +121,14 @@ export class PartitionReader implements SourcePass {
       if (found === undefined) {
         if (!this.#batches.isAtEnd) break
         this.#gaps?.end()
-        const later = this.#readOn()
+        const later = this.#extendRange()
         if (later !== undefined) return later
         this.#isDone = true
         break
       }
       event = this.#eventOf(found)
     }
-    return event ?? this.#missed() ?? this.#stop()
+    return event ?? this.#missedRecordEvent() ?? this.#reportOpenTransaction()
   }
 
   /**
@@ -134,7 +136,7 @@ export class PartitionReader implements SourcePass {
    * a gap. Compaction removes a record only in favour of a later one of its key, so the table has
    * all keys once the pass has read a range without a gap, or the log has stopped growing.
    */
-  #readOn(): Promise<ReadEvent | undefined> | undefined {
+  #extendRange(): Promise<ReadEvent | undefined> | undefined {
     const { findsLatest, endOffset } = this.#selection
     const end = this.#batches.range.endOffset
     if (findsLatest !== true || this.#gaps?.hasGap !== true) return undefined
@@ -158,7 +160,7 @@ export class PartitionReader implements SourcePass {
    * Returns an omission, the event that marks an answer as incomplete (sources/omission.ts), if a
    * table lacks a record. Only the first such record is reported.
    */
-  #missed(): ReadEvent | undefined {
+  #missedRecordEvent(): ReadEvent | undefined {
     const offset = this.#gaps?.missed
     if (offset === undefined) return undefined
     this.#gaps = undefined
@@ -170,7 +172,7 @@ export class PartitionReader implements SourcePass {
    * Reports, once, that the read has stopped at an open transaction. A user who has asked for
    * `read_committed` expects that, and gets no note.
    */
-  #stop(): ReadEvent | undefined {
+  #reportOpenTransaction(): ReadEvent | undefined {
     const [offset, partition] = [this.#openAt, this.#batches.name]
     const { follow, isolation, onStop } = this.#selection
     this.#openAt = undefined
@@ -196,7 +198,7 @@ export class PartitionReader implements SourcePass {
       if (isAborted) return this.#selection.onLeftOut === undefined
       return (
         batch instanceof RecordBatch &&
-        PayloadBuffer.suits(batch) &&
+        PayloadBuffer.accepts(batch) &&
         (this.#hasShownTransaction || !batch.isTransactional) &&
         batch.baseOffset >= startOffset &&
         (endOffset === undefined || batch.lastOffset < endOffset) &&
@@ -220,7 +222,7 @@ export class PartitionReader implements SourcePass {
     const { batch, isAborted, error } = found
     if (error !== undefined) return this.#damage(batch, error)
     this.#gaps?.see(batch)
-    const [missed, event] = [this.#missed(), this.#eventOfBatch(batch, isAborted)]
+    const [missed, event] = [this.#missedRecordEvent(), this.#eventOfBatch(batch, isAborted)]
     if (missed !== undefined && event !== undefined) this.#waiting.unshift(event)
     return missed ?? event
   }
@@ -233,7 +235,7 @@ export class PartitionReader implements SourcePass {
     try {
       batch.ensureValid()
       // The sender of a copy verifies a batch too, unless it is marked.
-      if (batch instanceof RecordBatch) batch.isProven = true
+      if (batch instanceof RecordBatch) batch.isCrcVerified = true
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
       return this.#damage(batch, error)

@@ -1,5 +1,5 @@
 import type { Producer } from '../../client/producer-id.ts'
-import type { OutgoingBatch, PartitionProducer } from '../../client/topic-producer.ts'
+import type { OutgoingBatch, PartitionSendQueue } from '../../client/topic-producer.ts'
 import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builder.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
@@ -11,7 +11,7 @@ import type { CompressionType } from '../../records/compression.ts'
 import { type RecordBatch } from '../../records/record-batch.ts'
 import { incrementSequence } from '../../records/sequences.ts'
 import type { AppendedBatch } from '../append/sink.ts'
-import { type BatchSize, fitted } from './batch-size.ts'
+import { type BatchSize, recompressedToFit } from './batch-size.ts'
 import type { SourceBatch } from '../copy/source-batch.ts'
 
 /**
@@ -35,7 +35,7 @@ const NO_PRODUCER = {
   baseSequence: NO_SEQUENCE,
 }
 
-export interface SenderOptions {
+export interface PartitionSenderOptions {
   readonly producer: Producer | undefined
   /** The largest batch that the topic accepts. Larger batches are split. */
   readonly maxBatchBytes: number
@@ -66,14 +66,14 @@ export interface SenderOptions {
  * is joined with the next ones.
  */
 export class PartitionSender {
-  readonly #partition: PartitionProducer
-  readonly #options: SenderOptions
+  readonly #partition: PartitionSendQueue
+  readonly #options: PartitionSenderOptions
   #sequence = 0
   #unacknowledged = 0
   #builder: BatchBuilder | undefined
   #codec: CompressionType = 'none'
 
-  constructor(partition: PartitionProducer, options: SenderOptions) {
+  constructor(partition: PartitionSendQueue, options: PartitionSenderOptions) {
     this.#partition = partition
     this.#options = options
   }
@@ -153,7 +153,7 @@ export class PartitionSender {
 
   #outgoing(built: Buffer, count: number): OutgoingBatch {
     const { compresses, maxBatchBytes, size, onAppended } = this.#options
-    const bytes = count === 1 && compresses ? fitted(built, maxBatchBytes) : built
+    const bytes = count === 1 && compresses ? recompressedToFit(built, maxBatchBytes) : built
     return {
       bytes,
       split: (maxBytes) =>

@@ -1,7 +1,7 @@
 import { lowest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { listOffsets, LOG_START, NEWEST } from '../../client/list-offsets.ts'
-import { nameOf, type Place } from '../../client/place.ts'
+import { nameOfPartition, type PartitionId } from '../../client/place.ts'
 import { PrecedingRecords } from '../append/preceding-records.ts'
 import type { RetentionLimits } from '../append/retention-limits.ts'
 
@@ -15,22 +15,25 @@ import type { RetentionLimits } from '../append/retention-limits.ts'
  */
 export async function listPrecedingRecords(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   limits: RetentionLimits,
-  usual: RetentionLimits | undefined,
+  defaultLimits: RetentionLimits | undefined,
 ): Promise<PrecedingRecords> {
   const recent = { timestamp: limits.oldBefore }
-  const listed = await listOffsets(cluster, places, [recent, ...(usual ? [NEWEST, LOG_START] : [])])
+  const listed = await listOffsets(cluster, places, [
+    recent,
+    ...(defaultLimits ? [NEWEST, LOG_START] : []),
+  ])
   let oldBefore = recent.timestamp
   const keeps = places.map((place) => {
-    const at = listed.get(nameOf(place))
+    const at = listed.get(nameOfPartition(place))
     if (typeof at !== 'function') return false
     if (at(recent).offset >= 0n) return true
     const { offset, timestamp } = at(NEWEST)
-    if (usual === undefined || timestamp < 0n || offset < at(LOG_START).offset) return false
+    if (defaultLimits === undefined || timestamp < 0n || offset < at(LOG_START).offset) return false
     // A broker empties a partition whose newest record has expired, so the topic keeps records of that age.
-    const due = usual.oldBefore
-    const isDue = timestamp < due && timestamp >= due - usual.marginMs
+    const due = defaultLimits.oldBefore
+    const isDue = timestamp < due && timestamp >= due - defaultLimits.marginMs
     oldBefore = lowest(oldBefore, isDue ? due : timestamp)
     return !isDue
   })

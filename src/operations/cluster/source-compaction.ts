@@ -1,6 +1,9 @@
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
-import { configsOfCopy, POLICY } from '../../internal-topics/placement/destination-configs.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import {
+  configsOfCopy,
+  CLEANUP_POLICY,
+} from '../../internal-topics/placement/destination-configs.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
 /** The configs that keep the cleaner from removing records early. */
@@ -20,14 +23,14 @@ export interface SourceCompaction {
  * Returns the compaction of the first source that is compacted, according to the metadata of its
  * node, or else to its topic's name. Returns undefined if none is.
  */
-export function findCompaction(sources: readonly RecordSource[]): SourceCompaction | undefined {
-  for (const { topic, folder } of sources) {
-    const node = folder?.node
+export function findCompaction(sources: readonly PartitionSource[]): SourceCompaction | undefined {
+  for (const { topic, partitionDir } of sources) {
+    const node = partitionDir?.node
     const found = node ? node.compactionOf(topic) : compactionOf(topic, { wasCleaned: false })
     if (found === undefined) continue
     const known = node === undefined ? {} : configsOfCopy(node.effectiveConfigsOf(topic))
     return {
-      configs: { ...lagsOf(known), [POLICY]: found.policy },
+      configs: { ...lagsOf(known), [CLEANUP_POLICY]: found.policy },
       isGuess: found.isGuess === true,
     }
   }

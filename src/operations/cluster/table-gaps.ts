@@ -1,5 +1,5 @@
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { OffsetRange } from '../../client/batch-fetcher.ts'
+import type { FetchRange } from '../../client/batch-fetcher.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { ChosenOffsets } from '../../sources/read/chosen-offsets.ts'
@@ -21,7 +21,7 @@ export class TableGaps {
   #nextOffset: bigint
   readonly #endOffset: bigint | undefined
 
-  constructor({ chosen, startAt = 'earliest' }: SourceSelection, range: OffsetRange) {
+  constructor({ chosen, startAt = 'earliest' }: SourceSelection, range: FetchRange) {
     this.#chosen = chosen && new ChosenOffsets(chosen.list)
     // Retention may have moved the start of the range.
     this.#nextOffset = chosen !== undefined && startAt === 'earliest' ? 0n : range.startOffset

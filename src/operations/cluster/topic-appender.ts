@@ -11,7 +11,7 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import { BatchPlaces } from '../../records/batch-places.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
-import { namingInput } from '../../records/input-place.ts'
+import { withInputPlace } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/sequences.ts'
 import type { Cluster } from '../../client/cluster.ts'
@@ -19,13 +19,13 @@ import { newProducer, type Producer } from '../../client/producer-id.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import {
   type OutgoingBatch,
-  type PartitionProducer,
+  type PartitionSendQueue,
   TopicProducer,
 } from '../../client/topic-producer.ts'
-import { configsIfAtHand } from '../../client/topic-admin.ts'
+import { configsWithoutRetry } from '../../client/topic-admin.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
-import { BatchSize, fitted } from './batch-size.ts'
+import { BatchSize, recompressedToFit } from './batch-size.ts'
 
 export interface TopicAppenderOptions {
   /** The partition that gets all records; by default the partitioner decides. */
@@ -83,7 +83,7 @@ interface BuiltBatch {
 
 /** The state of one partition while it is appended to. */
 interface Lane {
-  readonly partition: PartitionProducer
+  readonly partition: PartitionSendQueue
   /** The producer id and epoch; undefined if the cluster gives out no producer id. */
   readonly producer: Producer | undefined
   readonly onAcknowledged: (count: number) => void
@@ -148,7 +148,7 @@ export class TopicAppender implements RecordSink {
     const size =
       batchBytes === undefined
         ? BatchSize.within({
-            configs: (await configsIfAtHand(cluster, topic))?.effective ?? {},
+            configs: (await configsWithoutRetry(cluster, topic))?.effective ?? {},
             partitions: partitions.length,
             usesPool: isSlowCodec(options.compressionType),
           })
@@ -175,7 +175,7 @@ export class TopicAppender implements RecordSink {
 
   get hasPending(): boolean {
     return (
-      codecPool.hasWaiting ||
+      codecPool.hasPendingJobs ||
       this.#sender.hasPending ||
       this.#lanes.some(({ open }) => open !== undefined)
     )
@@ -253,10 +253,10 @@ export class TopicAppender implements RecordSink {
   #outgoing(lane: Lane, built: BuiltBatch): OutgoingBatch {
     const { count, places, start, memory } = built
     const { compressAboveBytes = Infinity } = this.#options
-    const bytes = count === 1 ? fitted(built.bytes, compressAboveBytes) : built.bytes
+    const bytes = count === 1 ? recompressedToFit(built.bytes, compressAboveBytes) : built.bytes
     return {
       bytes,
-      explain: (error) => namingInput(error, (index) => places.at(start + index), count),
+      explain: (error) => withInputPlace(error, (index) => places.at(start + index), count),
       split: (maxBytes) =>
         this.#size
           .split(bytes, maxBytes)

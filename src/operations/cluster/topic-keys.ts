@@ -14,10 +14,10 @@ import {
 } from '../../client/list-offsets.ts'
 import { clusterError } from '../../client/refusal.ts'
 import { TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
+import { partitionsOfTopic, type ClusterPartition } from '../../client/topic-partition.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
-import { type LogEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'
+import { type SampledEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'
 import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-chooser.ts'
 
 /**
@@ -27,10 +27,10 @@ import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-ch
 const BATCH_BYTES = 1_048_588
 
 /** Where one fetch for the sample begins. */
-interface Look {
-  readonly from: TopicPartition
+interface SampleFetch {
+  readonly from: ClusterPartition
   readonly offset: bigint
-  readonly end: LogEnd
+  readonly end: SampledEnd
 }
 
 /**
@@ -68,20 +68,20 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     // take long.
     return end > start ? { from, last, first: highest(start, at(LOCAL_LOG_START).offset) } : []
   })
-  const looks: Look[] = used
+  const fetches: SampleFetch[] = used
     .slice(0, SAMPLED_PARTITIONS)
     .map(({ from, last }) => ({ from, offset: last, end: 'last' }))
   // A request names a partition only once, so the first records of a partition replace the last
   // entry instead of being added.
   const { from, first = 0n, last = 0n } = used.at(-1) ?? {}
   if (from !== undefined && used.length > 1 && first < last)
-    looks.splice(-1, 1, { from, offset: first, end: 'first' })
+    fetches.splice(-1, 1, { from, offset: first, end: 'first' })
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
   /**
    * Adds one fetch to the sample. Returns false if the response had no room for a whole batch of
    * this partition.
    */
-  const read = async ({ from, offset, end }: Look): Promise<boolean> => {
+  const read = async ({ from, offset, end }: SampleFetch): Promise<boolean> => {
     const fetched = await fetcher
       .fetch(from, { offset, leastBytes: BATCH_BYTES })
       .catch(clusterError)
@@ -100,7 +100,7 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
   }
   // The fetches are repeated, because under a quota a broker returns only some partitions at once,
   // whose keys may be too few to prove a hash function.
-  for (let unread = looks; unread.length > 0;) {
+  for (let unread = fetches; unread.length > 0;) {
     const isRead = await Promise.all(unread.map(read))
     if (failures.length > 0 || sample.evidence('murmur2').proven !== undefined) break
     unread = unread.filter((_, index) => isRead[index] !== true)

@@ -1,4 +1,4 @@
-import type { OffsetRange } from '../../client/batch-fetcher.ts'
+import type { FetchRange } from '../../client/batch-fetcher.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import {
   HIGH_WATERMARK,
@@ -10,7 +10,7 @@ import {
   type OffsetTarget,
 } from '../../client/list-offsets.ts'
 import { TopicGoneError } from '../../client/refusal.ts'
-import type { TopicPartition } from '../../client/topic-partition.ts'
+import type { ClusterPartition } from '../../client/topic-partition.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
@@ -24,16 +24,16 @@ import type { SourceSelection } from '../../sources/read/record-source.ts'
  */
 export class TopicOffsets {
   readonly #cluster: Cluster
-  readonly #partitions: readonly TopicPartition[]
-  readonly #opened = new Map<TopicPartition, OffsetListing>()
+  readonly #partitions: readonly ClusterPartition[]
+  readonly #opened = new Map<ClusterPartition, OffsetListing>()
   #latest: OffsetListing | undefined
 
-  constructor(cluster: Cluster, partitions: readonly TopicPartition[]) {
+  constructor(cluster: Cluster, partitions: readonly ClusterPartition[]) {
     this.#cluster = cluster
     this.#partitions = partitions
   }
 
-  listingFor(from: TopicPartition): OffsetListing {
+  listingFor(from: ClusterPartition): OffsetListing {
     let listing = this.#opened.get(from)
     if (listing === undefined) {
       if (this.#latest === undefined || this.#latest.isOld) {
@@ -46,7 +46,7 @@ export class TopicOffsets {
   }
 
   /** Replaces a partition's listing by a new one, for the current read and all later ones. */
-  renew(from: TopicPartition): OffsetListing {
+  renew(from: ClusterPartition): OffsetListing {
     const listing = new OffsetListing(this.#cluster, [from])
     this.#opened.set(from, listing)
     return listing
@@ -57,11 +57,11 @@ export class TopicOffsets {
 export class OffsetListing {
   #listedAtMs = performance.now()
   readonly #cluster: Cluster
-  readonly #partitions: readonly TopicPartition[]
+  readonly #partitions: readonly ClusterPartition[]
   readonly #listings = new Map<OffsetTarget, ReturnType<typeof listOffsets>>()
   readonly #times = new Map<bigint, OffsetTarget>()
 
-  constructor(cluster: Cluster, partitions: readonly TopicPartition[]) {
+  constructor(cluster: Cluster, partitions: readonly ClusterPartition[]) {
     this.#cluster = cluster
     this.#partitions = partitions
   }
@@ -75,7 +75,7 @@ export class OffsetListing {
    * Throws OffsetOutOfRangeError for a start below the log start offset or above the high
    * watermark.
    */
-  async rangeOf(from: TopicPartition, selection: SourceSelection): Promise<OffsetRange> {
+  async rangeOf(from: ClusterPartition, selection: SourceSelection): Promise<FetchRange> {
     const { startAt, startTimestamp, endOffset, isolation } = selection
     const logStartOffset = (await this.#offsetFor(from, LOG_START)) ?? 0n
     const highWatermark = (await this.#offsetFor(from, HIGH_WATERMARK)) ?? logStartOffset
@@ -112,7 +112,7 @@ export class OffsetListing {
    * older.
    */
   async #startOfTime(
-    from: TopicPartition,
+    from: ClusterPartition,
     timestamp: bigint,
     log: { readonly logStartOffset: bigint; readonly highWatermark: bigint },
   ): Promise<bigint> {
@@ -124,19 +124,19 @@ export class OffsetListing {
     return largest >= 0n && largest < timestamp ? log.highWatermark : log.logStartOffset
   }
 
-  async #offsetFor(from: TopicPartition, target: OffsetTarget): Promise<bigint | undefined> {
+  async #offsetFor(from: ClusterPartition, target: OffsetTarget): Promise<bigint | undefined> {
     const { offset } = await this.#listed(from, target)
     return offset < 0n ? undefined : offset
   }
 
   async #list(
-    partitions: readonly TopicPartition[],
+    partitions: readonly ClusterPartition[],
     target: OffsetTarget,
   ): ReturnType<typeof listOffsets> {
     const cluster = this.#cluster
     const listed = new Map(await listOffsets(cluster, partitions, [target]))
     // ListOffsets knows no topic ids. The lookup fails if these are the offsets of a topic that has replaced ours.
-    const confirm = (each: TopicPartition): Promise<unknown> =>
+    const confirm = (each: ClusterPartition): Promise<unknown> =>
       each.currentLeader().catch((error: unknown) => {
         if (!(error instanceof TopicGoneError)) throw error
         listed.set(each.name, error)
@@ -146,7 +146,7 @@ export class OffsetListing {
     return listed
   }
 
-  #listed(from: TopicPartition, target: OffsetTarget): Promise<ListedOffset> {
+  #listed(from: ClusterPartition, target: OffsetTarget): Promise<ListedOffset> {
     const cluster = this.#cluster
     const shared = this.#listings.get(target) ?? this.#list(this.#partitions, target)
     this.#listings.set(target, shared)

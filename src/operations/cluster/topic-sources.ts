@@ -2,22 +2,22 @@
  * Opens the partitions of a running cluster as record sources, the interface through which `read`,
  * `export` and `copy` also read partition directories.
  */
-import { BatchFetcher, type OffsetRange } from '../../client/batch-fetcher.ts'
-import { Cluster, type ClusterOptions } from '../../client/cluster.ts'
-import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
+import { BatchFetcher, type FetchRange } from '../../client/batch-fetcher.ts'
+import { Cluster, type ClusterClientOptions } from '../../client/cluster.ts'
+import { type FetchIsolation, TopicFetcher } from '../../client/topic-fetcher.ts'
+import { partitionsOfTopic, type ClusterPartition } from '../../client/topic-partition.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { SourcePass } from '../../sources/read/record-pass.ts'
+import type { PartitionPass } from '../../sources/read/record-pass.ts'
 import type { TopicChoice } from '../../sources/locate/source.ts'
 import type {
-  RecordSource,
+  PartitionSource,
   SourceSelection,
-  TopicChanges,
+  FollowedTopicChanges,
   OpenedRecords,
 } from '../../sources/read/record-source.ts'
 import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
-import { FollowedTopics } from './followed-topics.ts'
+import { FollowedClusterTopics } from './followed-topics.ts'
 import { startOfLast } from './last-records.ts'
 import { type FetchedPart, fetchIsolationOf, PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
@@ -36,15 +36,15 @@ const READ_AHEAD_PARTITIONS = 64
  * meanwhile
  */
 export async function openTopics(
-  target: ClusterOptions & TopicsChoice,
+  target: ClusterClientOptions & TopicsChoice,
   follow = false,
 ): Promise<OpenedRecords> {
   const outlivesTopics = follow && target.topics.isSeveral
   const cluster = await Cluster.connect({ ...target, outlivesTopics })
   try {
     const chosen = new ChosenPartitions(cluster, target)
-    const topics = new TopicSources(cluster, () => chosen.later())
-    const sources = topics.sourcesOf(await chosen.first())
+    const topics = new TopicSources(cluster, () => chosen.findAgain())
+    const sources = topics.sourcesOf(await chosen.findInitial())
     return { sources, changes: topics, close: () => cluster.close() }
   } catch (error) {
     await cluster.close()
@@ -59,19 +59,19 @@ export async function openTopics(
 export async function sourcesOfTopic(
   cluster: Cluster,
   choice: TopicChoice & { readonly topic: string },
-): Promise<readonly RecordSource[]> {
+): Promise<readonly PartitionSource[]> {
   const partitions = await partitionsOfTopic(cluster, choice.topic, choice)
   return new TopicSources(cluster, () => Promise.resolve([])).sourcesOf(partitions)
 }
 
-type FetchedSelection = SourceSelection & { readonly isolation: Isolation }
+type FetchedSelection = SourceSelection & { readonly isolation: FetchIsolation }
 
 /**
  * Returns the last stable offset if it ends a read of committed records early, and otherwise
  * undefined. The listing has both offsets already.
  */
 async function openOffsetOf(
-  from: TopicPartition,
+  from: ClusterPartition,
   { isolation, endOffset }: SourceSelection,
   listing: OffsetListing,
 ): Promise<bigint | undefined> {
@@ -85,36 +85,39 @@ async function openOffsetOf(
  * Creates the record sources of partitions, which share their requests. For a reader that follows,
  * it also discovers new partitions.
  */
-class TopicSources implements TopicChanges {
+class TopicSources implements FollowedTopicChanges {
   readonly #cluster: Cluster
-  readonly #findChosen: () => Promise<readonly TopicPartition[]>
-  readonly #followed = new FollowedTopics()
-  readonly #fetchers: Partial<Record<Isolation, TopicFetcher>> = {}
+  readonly #findChosen: () => Promise<readonly ClusterPartition[]>
+  readonly #followed = new FollowedClusterTopics()
+  readonly #fetchers: Partial<Record<FetchIsolation, TopicFetcher>> = {}
   /** The partitions that have not been fetched from yet, in reading order. */
-  readonly #unread = new Set<TopicPartition>()
-  readonly #readAhead = new Map<TopicPartition, BatchFetcher>()
+  readonly #unread = new Set<ClusterPartition>()
+  readonly #readAhead = new Map<ClusterPartition, BatchFetcher>()
   readonly #arrival = new Condition()
   #hasArrived = true
   /** The index of each partition in the reading order. */
-  readonly #places = new Map<TopicPartition, number>()
-  readonly #added: RecordSource[] = []
+  readonly #readOrder = new Map<ClusterPartition, number>()
+  readonly #added: PartitionSource[] = []
   #lookedUpAtMs = performance.now()
   #failure: { readonly error: unknown } | undefined
 
-  constructor(cluster: Cluster, findChosen: () => Promise<readonly TopicPartition[]>) {
+  constructor(cluster: Cluster, findChosen: () => Promise<readonly ClusterPartition[]>) {
     this.#cluster = cluster
     this.#findChosen = findChosen
   }
 
   /** Returns the sources of those partitions that no earlier call was given. */
-  sourcesOf(found: readonly TopicPartition[]): RecordSource[] {
-    const partitions = this.#followed.newOf(found)
+  sourcesOf(found: readonly ClusterPartition[]): PartitionSource[] {
+    const partitions = this.#followed.newPartitionsOf(found)
     const offsets = new TopicOffsets(this.#cluster, partitions)
     for (const each of partitions) {
-      this.#places.set(each, this.#places.size)
+      this.#readOrder.set(each, this.#readOrder.size)
       this.#unread.add(each)
     }
-    const open = async (from: TopicPartition, selection: SourceSelection): Promise<SourcePass> => {
+    const open = async (
+      from: ClusterPartition,
+      selection: SourceSelection,
+    ): Promise<PartitionPass> => {
       const fetched = { ...selection, isolation: fetchIsolationOf(selection) }
       const partOf = async (
         listing: OffsetListing,
@@ -141,7 +144,7 @@ class TopicSources implements TopicChanges {
     }))
   }
 
-  added(): readonly RecordSource[] {
+  added(): readonly PartitionSource[] {
     if (this.#failure !== undefined) throw this.#failure.error
     if (performance.now() >= this.#lookedUpAtMs + this.#cluster.settings.metadataMaxAgeMs) {
       void this.#lookUp()
@@ -165,18 +168,18 @@ class TopicSources implements TopicChanges {
   }
 
   async #batchesOf(
-    from: TopicPartition,
+    from: ClusterPartition,
     selection: FetchedSelection,
     offsets: OffsetListing,
   ): Promise<BatchFetcher> {
     const { last, follow, startAt, isolation, control, maxDecompressedBytes } = selection
     const fetcher = this.#fetcherFor(isolation)
-    const fetch = (range: OffsetRange): BatchFetcher => new BatchFetcher(fetcher, from, range)
+    const fetch = (range: FetchRange): BatchFetcher => new BatchFetcher(fetcher, from, range)
     let range = await offsets.rangeOf(from, selection)
     const isUnread = this.#unread.delete(from)
     if (last !== undefined) {
       const all = { isolation, control, maxDecompressedBytes }
-      const read = (piece: OffsetRange): PartitionReader =>
+      const read = (piece: FetchRange): PartitionReader =>
         new PartitionReader({ batches: fetch(piece) }, all)
       range = { ...range, startOffset: await startOfLast(range, last, read) }
     }
@@ -195,11 +198,11 @@ class TopicSources implements TopicChanges {
     return batches
   }
 
-  #readAheadOf(from: TopicPartition, selection: FetchedSelection, offsets: OffsetListing): void {
-    const placeOf = (each: TopicPartition): number => this.#places.get(each) ?? 0
-    const later = [...this.#unread].filter((each) => placeOf(each) > placeOf(from))
+  #readAheadOf(from: ClusterPartition, selection: FetchedSelection, offsets: OffsetListing): void {
+    const orderOf = (each: ClusterPartition): number => this.#readOrder.get(each) ?? 0
+    const later = [...this.#unread].filter((each) => orderOf(each) > orderOf(from))
     for (const next of later.slice(0, READ_AHEAD_PARTITIONS - 1)) {
-      const begin = (range: OffsetRange): void => {
+      const begin = (range: FetchRange): void => {
         if (!this.#unread.delete(next)) return
         const batches = new BatchFetcher(this.#fetcherFor(selection.isolation), next, range)
         this.#readAhead.set(next, batches)
@@ -210,7 +213,7 @@ class TopicSources implements TopicChanges {
     }
   }
 
-  #fetcherFor(isolation: Isolation): TopicFetcher {
+  #fetcherFor(isolation: FetchIsolation): TopicFetcher {
     return (this.#fetchers[isolation] ??= new TopicFetcher(this.#cluster, isolation, () => {
       this.#hasArrived = true
       this.#arrival.notifyAll()

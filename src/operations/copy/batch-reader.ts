@@ -1,9 +1,9 @@
 import { REPORTED_ELSEWHERE } from '../../sources/omission.ts'
 import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
 import { openSelected } from '../../sources/read/last-matches.ts'
-import type { SourcePass } from '../../sources/read/record-pass.ts'
-import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
-import { countOf } from '../../sources/read/selected-records.ts'
+import type { PartitionPass } from '../../sources/read/record-pass.ts'
+import type { PartitionSource, SourceSelection } from '../../sources/read/record-source.ts'
+import { selectedCountOf } from '../../sources/read/selected-records.ts'
 import type { SentPartition } from './sent-offsets.ts'
 import {
   type BatchSource,
@@ -36,21 +36,21 @@ interface Run {
  * ends early can say where to continue.
  */
 export class BatchReader implements BatchSource {
-  readonly source: RecordSource
+  readonly source: PartitionSource
   readonly #options: BatchReaderOptions
   /** The records that were read and are not acknowledged, in order. */
   readonly #runs: Run[] = []
   #acknowledged = 0
   /** The number of records that may still be read. */
-  #room: number
-  #pass: SourcePass | undefined
+  #remainingCount: number
+  #pass: PartitionPass | undefined
   /** The offset below which no selected record is left to read; null after the last record. */
   #nextOffset: bigint | null = 0n
 
-  constructor(source: RecordSource, options: BatchReaderOptions) {
+  constructor(source: PartitionSource, options: BatchReaderOptions) {
     this.source = source
     this.#options = options
-    this.#room = options.maxRecords
+    this.#remainingCount = options.maxRecords
   }
 
   /** How far the partition has been acknowledged. */
@@ -89,18 +89,18 @@ export class BatchReader implements BatchSource {
     const hasMore = await this.#consume(this.#options, (selected) => {
       // The records are decoded here, because malformed ones behind a valid checksum can be skipped
       // only if they are found before the leader refuses them.
-      if (skipDamaged) countOf(selected.records())
-      if (this.#room === 0) return false
-      const found = firstOf(sourceBatchOf(selected), this.#room)
-      this.#room -= found.count
+      if (skipDamaged) selectedCountOf(selected.records())
+      if (this.#remainingCount === 0) return false
+      const found = firstOf(sourceBatchOf(selected), this.#remainingCount)
+      this.#remainingCount -= found.count
       onRead(found.batch.sizeInBytes)
       if (found.count === 0) return true
-      if (found.whole !== undefined) this.#follow(found.whole.baseOffset, found.count)
-      else for (const { offset } of found.records()) this.#follow(offset, 1)
+      if (found.whole !== undefined) this.#trackUnacknowledged(found.whole.baseOffset, found.count)
+      else for (const { offset } of found.records()) this.#trackUnacknowledged(offset, 1)
       const takesMore = take(found)
-      return this.#room > 0 ? takesMore : Promise.resolve(takesMore).then(() => false)
+      return this.#remainingCount > 0 ? takesMore : Promise.resolve(takesMore).then(() => false)
     })
-    if (hasMore && this.#room > 0) return true
+    if (hasMore && this.#remainingCount > 0) return true
     this.#nextOffset = null
     return false
   }
@@ -125,7 +125,7 @@ export class BatchReader implements BatchSource {
     this.#runs.splice(0, doneRuns)
   }
 
-  #follow(offset: bigint, count: number): void {
+  #trackUnacknowledged(offset: bigint, count: number): void {
     const last = this.#runs.at(-1)
     if (last !== undefined && offset === this.#nextOffset) last.count += count
     else this.#runs.push({ offset, count })

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
+import { parsePartitionDir } from '../../storage/index.ts'
 import type { CopiedTopic } from '../append/partition-chooser.ts'
 import type { CopySource } from './chosen-records.ts'
 
@@ -25,13 +25,14 @@ export function copiedTopicOf({
  * Returns the partition count of a topic. The metadata log knows all partitions. In case there is
  * none, the directories beside the sources count too.
  */
-function partitionCountOf(topic: string, sources: readonly RecordSource[]): number {
-  const folder = sources[0]?.folder
+function partitionCountOf(topic: string, sources: readonly PartitionSource[]): number {
+  const partitionDir = sources[0]?.partitionDir
   // A user may be allowed to read a partition, and not to list its log directory.
-  const beside = folder && bestEffort(() => partitionFoldersIn(folder.fs, dirname(folder.dir)))
-  const known = [...sources, ...(beside ?? []).map((name) => parsePartitionFolder(name))]
+  const beside =
+    partitionDir && bestEffort(() => partitionDirsIn(partitionDir.fs, dirname(partitionDir.dir)))
+  const known = [...sources, ...(beside ?? []).map((name) => parsePartitionDir(name))]
   return known.reduce(
     (count, each) => (each?.topic === topic ? Math.max(count, each.partition + 1) : count),
-    folder?.node?.topic(topic)?.partitions.size ?? 0,
+    partitionDir?.node?.topic(topic)?.partitions.size ?? 0,
   )
 }

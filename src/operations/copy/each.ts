@@ -11,25 +11,25 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
   diskFileSystem,
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   isFolder,
-  isListedIn,
+  isInJournal,
   isOfBrokerGroup,
   isValidTopicName,
-  parsePartitionFolder,
-  partitionFolderName,
-  Readers,
-  unfinishedIn,
+  parsePartitionDir,
+  partitionDirName,
+  SourceReaders,
+  journalsIn,
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
-import { newCopies } from '../../sources/locate/new-copies.ts'
+import { newCopyDestinations } from '../../sources/locate/new-copies.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
-import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
-import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
+import type { AppendedTotals, FeedOutcome } from '../append/sink.ts'
+import { PinnedTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
 import { type ListedPartition, waitOnListing } from '../../sources/locate/live-partition.ts'
 import { refuse } from '../../sources/omission.ts'
 
@@ -37,9 +37,9 @@ import { refuse } from '../../sources/omission.ts'
  * The destination of one partition's copy: `dir` is the staged directory that is written, and
  * `displayPath` is its final path as the user gave it.
  */
-export interface CopyPlace {
+export interface CopyDestination {
   readonly dir: string
-  readonly shown: string
+  readonly displayPath: string
   /** The file system with which to write the copy. */
   readonly fs: FileSystem
   /** The lock of the whole copy keeps other writers out of the directory. */
@@ -51,56 +51,61 @@ export interface CopyPlace {
  * or a signal none of them is left, so the same command can run again.
  */
 export async function copyEach<
-  S extends PartitionName & Pick<RecordSource, 'folder' | 'segment'>,
+  S extends PartitionName & Pick<PartitionSource, 'partitionDir' | 'segment'>,
   T,
 >(
   sources: readonly S[],
   destination: { readonly path: string; readonly flag?: string; readonly fs?: FileSystem },
   { signal, onNote }: { readonly signal: AbortSignal; readonly onNote: (text: string) => void },
-  copy: (source: S, listed: ListedPartition, to: CopyPlace) => Promise<T>,
+  copy: (source: S, listed: ListedPartition, to: CopyDestination) => Promise<T>,
 ): Promise<readonly T[]> {
-  const dirs = copyFolders(sources, destination.path)
-  const inputs = new Inputs(sources.map(({ folder }) => folder?.dir))
+  const dirs = destinationDirs(sources, destination.path)
+  const inputs = new Inputs(sources.map(({ partitionDir }) => partitionDir?.dir))
   const { fs = diskFileSystem, flag } = destination
   // Copies of single partitions may run side by side into one directory.
-  const created = newCopies(fs, dirs, inputs, { flag, locksAll: dirs.length > 1 })
-  const placeOf = (shown: string, from: NonNullable<RecordSource['folder']>): CopyPlace => {
-    const [dir = ''] = created.begin([shown], [from])
-    return { dir, shown, fs: created.fileSystemOf([dir]), isLocked: created.locksAll }
+  const created = newCopyDestinations(fs, dirs, inputs, { flag, locksAll: dirs.length > 1 })
+  const destinationOf = (
+    displayPath: string,
+    from: NonNullable<PartitionSource['partitionDir']>,
+  ): CopyDestination => {
+    const [dir = ''] = created.begin([displayPath], [from])
+    return { dir, displayPath, fs: created.fileSystemOf([dir]), isLocked: created.locksAll }
   }
-  const held = new HeldTopics(
-    sources.flatMap(({ folder, segment }) => (folder ? { partition: folder, segment } : [])),
+  const pinned = new PinnedTopics(
+    sources.flatMap(({ partitionDir, segment }) =>
+      partitionDir ? { partition: partitionDir, segment } : [],
+    ),
   )
   try {
     const copies: T[] = []
     for (const [i, source] of sources.entries()) {
-      const shown = dirs[i] ?? ''
-      const { folder, segment } = source
-      assert(folder !== undefined, `${source.name} is no directory`)
+      const displayPath = dirs[i] ?? ''
+      const { partitionDir, segment } = source
+      assert(partitionDir !== undefined, `${source.name} is no directory`)
       try {
         const needed: NeededFiles = ({ fs }) => fs.filesOf({ from: segment, to: segment })
         // If the source is truncated meanwhile, its copy begins again, because to continue would
         // mix two logs.
         copies.push(
-          await waitOnListing(held.begin(folder, needed), (listed) =>
-            copy(source, listed, placeOf(shown, folder)),
+          await waitOnListing(pinned.begin(partitionDir, needed), (listed) =>
+            copy(source, listed, destinationOf(displayPath, partitionDir)),
           ),
         )
       } catch (error) {
-        held.reportDeleted(folder, error, {
+        pinned.reportDeleted(partitionDir, error, {
           onNote: (text) => onNote(`${text}, so it is not copied`),
           onOmission: refuse,
         })
-        created.drop(shown)
+        created.drop(displayPath)
       }
-      held.release(folder)
+      pinned.release(partitionDir)
       await pendingSignals()
       signal.throwIfAborted()
     }
     created.finish()
     return copies
   } finally {
-    held.close()
+    pinned.close()
     created.close()
   }
 }
@@ -117,12 +122,12 @@ export async function copyEach<
 export async function copyToTopic(
   from: {
     readonly paths: readonly string[]
-    readonly sources: readonly RecordSource[]
+    readonly sources: readonly PartitionSource[]
     readonly isNamed: boolean
     readonly isDestination: boolean
   },
   to: {
-    readonly root: string
+    readonly logDir: string
     readonly topic: string
     readonly partitions: number | undefined
     /** The partition count of a new topic, unless the user has given one. */
@@ -130,12 +135,12 @@ export async function copyToTopic(
     readonly isDryRun: boolean
   },
   append: (
-    root: string,
+    logDir: string,
     writing: { readonly fs?: FileSystem; readonly onCreated?: (dir: string) => void },
-  ) => Promise<AppendOutcome<AppendedTotals>>,
-): Promise<AppendOutcome<AppendedTotals>> {
+  ) => Promise<FeedOutcome<AppendedTotals>>,
+): Promise<FeedOutcome<AppendedTotals>> {
   const fs = diskFileSystem
-  const { root, topic, partitions = to.defaultPartitions } = to
+  const { logDir, topic, partitions = to.defaultPartitions } = to
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
   if (!from.isNamed)
     refuseOwnInput(
@@ -147,23 +152,23 @@ export async function copyToTopic(
     throw new InvalidArgumentError(
       '--partitions cannot change a topic that is replayed into itself',
     )
-  refuseTopicInLog(root, topic)
-  const copies = unfinishedIn(fs, root).filter(({ kind }) => kind === 'copy')
+  refuseTopicInLog(logDir, topic)
+  const copies = journalsIn(fs, logDir).filter(({ kind }) => kind === 'copy')
   const isOfTopic = (name: string): boolean =>
-    parsePartitionFolder(name)?.topic === topic && !copies.some((copy) => isListedIn(copy, name))
-  const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
-  const origins = from.sources.flatMap(({ folder }) => folder ?? [])
-  if (to.isDryRun) return append(root, {})
+    parsePartitionDir(name)?.topic === topic && !copies.some((copy) => isInJournal(copy, name))
+  const isNew = !isFolder(fs, logDir) || (!isLogDir(fs, logDir) && !fs.list(logDir).some(isOfTopic))
+  const origins = from.sources.flatMap(({ partitionDir }) => partitionDir ?? [])
+  if (to.isDryRun) return append(logDir, {})
   if (!isNew || !isValidTopicName(topic)) {
-    let readers: Readers | undefined
+    let readers: SourceReaders | undefined
     const onCreated = (dir: string): void =>
-      (readers ??= new Readers(origins, dir)).limitDirectory(dir, isOfBrokerGroup(fs, root))
-    return append(root, { onCreated })
+      (readers ??= new SourceReaders(origins, dir)).limitDirectory(dir, isOfBrokerGroup(fs, logDir))
+    return append(logDir, { onCreated })
   }
   const dirs = Array.from({ length: partitions }, (_, n) =>
-    join(root, partitionFolderName(topic, n)),
+    join(logDir, partitionDirName(topic, n)),
   )
-  return closeAfter(newCopies(fs, dirs, inputs), async (created) => {
+  return closeAfter(newCopyDestinations(fs, dirs, inputs), async (created) => {
     const staged = created.begin(dirs, origins)
     const writing = created.fileSystemOf(staged)
     // The empty staged directories are removed, because an append creates the log of a partition
@@ -178,18 +183,19 @@ export async function copyToTopic(
 
 /** Whether the destination topic in a directory is the very topic that is read. */
 export function isOwnTopic(
-  sources: readonly RecordSource[],
-  { root, topic }: { readonly root: string; readonly topic: string },
+  sources: readonly PartitionSource[],
+  { logDir, topic }: { readonly logDir: string; readonly topic: string },
 ): boolean {
   return sources.some(
     (source) =>
-      source.topic === topic && new Inputs([source.folder?.dir]).includes(join(root, source.name)),
+      source.topic === topic &&
+      new Inputs([source.partitionDir?.dir]).includes(join(logDir, source.name)),
   )
 }
 
-function pathsOf({ folder }: RecordSource): string[] {
-  if (folder === undefined) return []
-  return [folder.dir, ...folder.logNames.map((name) => join(folder.dir, name))]
+function pathsOf({ partitionDir }: PartitionSource): string[] {
+  if (partitionDir === undefined) return []
+  return [partitionDir.dir, ...partitionDir.logNames.map((name) => join(partitionDir.dir, name))]
 }
 
 /**
@@ -199,7 +205,7 @@ function pathsOf({ folder }: RecordSource): string[] {
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
-function copyFolders(sources: readonly PartitionName[], destination: string): string[] {
+function destinationDirs(sources: readonly PartitionName[], destination: string): string[] {
   if (sources.length === 1 && sources[0]?.name === basename(resolve(destination)))
     return [destination]
   if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))

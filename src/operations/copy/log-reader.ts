@@ -4,13 +4,16 @@ import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
 import { openSelected } from '../../sources/read/last-matches.ts'
-import type { SourcePass } from '../../sources/read/record-pass.ts'
-import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import type { PartitionPass } from '../../sources/read/record-pass.ts'
+import type { PartitionSource, SourceSelection } from '../../sources/read/record-source.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
 import { windowOf } from '../../sources/read/selected-records.ts'
 import { RecordQueue } from './record-queue.ts'
 
-export interface LogReaderOptions extends Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> {
+export interface QueuedLogReaderOptions extends Omit<
+  ConsumeOptions,
+  'take' | 'takeWindow' | 'follow'
+> {
   readonly selection: SourceSelection
   readonly maxRecords: number
   /** The queue size at which reading pauses, after the batch that reaches it. */
@@ -34,18 +37,18 @@ export interface LogReaderOptions extends Omit<ConsumeOptions, 'take' | 'takeWin
  * The records keep their stored bytes, even if a filter has decoded them. The caller must close the
  * reader.
  */
-export class LogReader {
+export class QueuedLogReader {
   readonly queue: RecordQueue
   /** The partition, or the file of it, that the records in the queue come from. */
-  source: RecordSource
-  readonly #parts: readonly RecordSource[]
-  readonly #options: LogReaderOptions
+  source: PartitionSource
+  readonly #parts: readonly PartitionSource[]
+  readonly #options: QueuedLogReaderOptions
   readonly #consuming: ConsumeOptions
   #index = 0
-  #pass: SourcePass | undefined
+  #pass: PartitionPass | undefined
 
   /** @param parts a partition, or the named files of one, which are read in turn */
-  constructor(parts: readonly RecordSource[], options: LogReaderOptions) {
+  constructor(parts: readonly PartitionSource[], options: QueuedLogReaderOptions) {
     const { queueBytes, usesWindows, onRead, maxRecords, selection } = options
     const queue = (this.queue = new RecordQueue(maxRecords))
     const hasRoomAfter = (bytes: number): boolean => {

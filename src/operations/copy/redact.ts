@@ -25,9 +25,9 @@ import {
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { walkToEnd } from '../../sources/operation.ts'
-import { isDamage } from '../../sources/read/damage.ts'
+import { isBatchDamage } from '../../sources/read/damage.ts'
 import { Redaction } from './redaction.ts'
-import { copyEach, type CopyPlace } from './each.ts'
+import { copyEach, type CopyDestination } from './each.ts'
 import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
@@ -38,7 +38,7 @@ const MAX_SMALL_BYTES = 64 * 1024 * 1024
  * The names of files that hold records: segments and metadata snapshots, also those that are about
  * to be deleted or are not in place yet.
  */
-const OF_RECORDS = /\.(?:log|checkpoint)(?:\.(?:deleted|cleaned|swap|tmp|part))?$/
+const RECORD_FILE_NAME = /\.(?:log|checkpoint)(?:\.(?:deleted|cleaned|swap|tmp|part))?$/
 const PIECE_BYTES = 1024 * 1024
 
 /** The result of redacting one partition directory. */
@@ -70,7 +70,7 @@ export function redactSource(
     ...new Set(logs.map(({ partition, joined }) => joined?.log.whole ?? partition)),
   ]
   for (const partition of partitions) reportMissing(source.omissions, partition)
-  const named = partitions.map((folder) => ({ ...folder, folder }))
+  const named = partitions.map((partitionDir) => ({ ...partitionDir, partitionDir }))
   const onNote = (text: string): void => source.note(text)
   return copyEach(named, { path, flag: '--output' }, { signal, onNote }, (_, listed, to) =>
     walkToEnd(redactPartition(listed, to, redaction), { signal }),
@@ -85,7 +85,7 @@ export function redactSource(
  */
 export function* redactPartition(
   source: Pick<PartitionPath, 'fs' | 'name' | 'dir'>,
-  { dir: target, shown, fs: disk }: CopyPlace,
+  { dir: target, displayPath, fs: disk }: CopyDestination,
   redaction: Redaction,
 ): Generator<number, RedactedPartition, void> {
   const { fs } = source
@@ -100,14 +100,14 @@ export function* redactPartition(
   const names = fs
     .list(source.dir)
     .filter((name) => fs.stat(join(source.dir, name))?.isFile === true)
-  for (const name of names.filter((each) => OF_RECORDS.test(each))) {
+  for (const name of names.filter((each) => RECORD_FILE_NAME.test(each))) {
     moves.set(
       name,
       yield* redactLog({ fs, disk }, join(source.dir, name), join(target, name), redaction, totals),
     )
   }
   for (const name of names) {
-    if (OF_RECORDS.test(name) || name.startsWith('.lock')) continue
+    if (RECORD_FILE_NAME.test(name) || name.startsWith('.lock')) continue
     const from = join(source.dir, name)
     const to = join(target, name)
     const kind = parseFileName(name)?.kind
@@ -116,7 +116,7 @@ export function* redactPartition(
     else copyIndex({ fs, disk }, from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
   }
   disk.syncDirectory(target)
-  return { partition: source.name, copy: shown, ...totals, leftOut }
+  return { partition: source.name, copy: displayPath, ...totals, leftOut }
 }
 
 /** The file systems of the source (`fs`) and of the copy (`disk`). */
@@ -155,12 +155,12 @@ function* redactLog(
       if (event.kind === 'batch') {
         const batch = walk.whole(event.batch)
         first = batch.lastOffset + 1n
-        const bytes = covered(() => redaction.batch(batch), batch.buffer, redaction)
+        const bytes = redactedOrMasked(() => redaction.batch(batch), batch.buffer, redaction)
         target.write(bytes, at)
         at += bytes.length
         totals.batches++
       } else {
-        at += coverRange(source, target, { from: position, end: event.end, at }, redaction)
+        at += maskRange(source, target, { from: position, end: event.end, at }, redaction)
         const log = { fs, dir: dirname(from) }
         if (findUnusedSpace(log, event.problem.error) === undefined) totals.damaged++
       }
@@ -179,11 +179,11 @@ function* redactLog(
  * Runs `redact`. If the batch has a valid checksum but malformed records, its bytes are masked like
  * damaged ones instead.
  */
-function covered(redact: () => Buffer, bytes: Buffer, redaction: Redaction): Buffer {
+function redactedOrMasked(redact: () => Buffer, bytes: Buffer, redaction: Redaction): Buffer {
   try {
     return redact()
   } catch (error) {
-    if (!isDamage(error)) throw error
+    if (!isBatchDamage(error)) throw error
     return redaction.damaged(bytes, true)
   }
 }
@@ -192,7 +192,7 @@ function covered(redact: () => Buffer, bytes: Buffer, redaction: Redaction): Buf
  * Copies a damaged range with its contents masked.
  * @returns the length of the range
  */
-function coverRange(
+function maskRange(
   source: OpenFile,
   target: OpenFile,
   range: { readonly from: number; readonly end: number; readonly at: number },

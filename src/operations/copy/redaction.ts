@@ -40,7 +40,7 @@ export class Redaction {
   }
 
   /** Overwrites the bytes with letters, in place. */
-  cover(bytes: Buffer): void {
+  mask(bytes: Buffer): void {
     const { length } = bytes
     if (length === 0) return
     const digest = this.#digestOf(bytes)
@@ -70,7 +70,7 @@ export class Redaction {
     while (cursor.next()) {
       const parts = [cursor.key(), cursor.value()]
       for (const { key, value } of cursor.headers()) parts.push(key, value)
-      for (const part of parts) if (part !== null) this.cover(part)
+      for (const part of parts) if (part !== null) this.mask(part)
     }
     return rewriteBatch(batch, payload)
   }
@@ -82,7 +82,7 @@ export class Redaction {
     for (let part = 0; part < 2 && at + INT32_BYTES <= bytes.length; part++) {
       const length = Math.max(0, bytes.readInt32BE(at))
       at += INT32_BYTES
-      this.cover(bytes.subarray(at, at + length))
+      this.mask(bytes.subarray(at, at + length))
       at += length
     }
     bytes.writeUInt32BE(crc32(bytes.subarray(LEGACY_CRC_FROM)), LEGACY_CRC_POSITION)
@@ -94,11 +94,11 @@ export class Redaction {
    * there is one. The checksum stays wrong.
    */
   damaged(bytes: Buffer, hasHeader: boolean): Buffer {
-    const covered = Buffer.from(bytes)
-    for (let i = hasHeader ? RECORD_BATCH_OVERHEAD : 0; i < covered.length; i++) {
-      if (covered[i] !== 0) covered[i] = A
+    const masked = Buffer.from(bytes)
+    for (let i = hasHeader ? RECORD_BATCH_OVERHEAD : 0; i < masked.length; i++) {
+      if (masked[i] !== 0) masked[i] = A
     }
-    return covered
+    return masked
   }
 }
 

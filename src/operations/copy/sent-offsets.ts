@@ -1,5 +1,5 @@
 import type { PartitionName } from '../../sources/read/record-pass.ts'
-import type { LogReader } from './log-reader.ts'
+import type { QueuedLogReader } from './log-reader.ts'
 import type { RecordQueue } from './record-queue.ts'
 
 /** How far a copy has come in one partition of its source. */
@@ -16,7 +16,7 @@ export interface SentPartition {
 }
 
 /** A reader that tracks by itself how far its partition was acknowledged. */
-interface FollowedReader {
+interface TrackingReader {
   readonly source: PartitionName
   readonly sent: SentPartition
 }
@@ -76,8 +76,8 @@ class TakenRecords {
  * the merge, and each partition of the destination acknowledges its own in that order.
  */
 export class SentOffsets {
-  #readers: readonly LogReader[] = []
-  #batchReaders: readonly FollowedReader[] = []
+  #readers: readonly QueuedLogReader[] = []
+  #batchReaders: readonly TrackingReader[] = []
   readonly #unplaced = new TakenRecords()
   readonly #unacknowledged: (TakenRecords | undefined)[] = []
 
@@ -85,7 +85,7 @@ export class SentOffsets {
    * Registers the readers of the merge, and returns the callback that the merge calls before it
    * takes a record from a reader's queue.
    */
-  watch(readers: readonly LogReader[]): (log: number, queue: RecordQueue) => void {
+  watch(readers: readonly QueuedLogReader[]): (log: number, queue: RecordQueue) => void {
     this.#readers = readers
     return (log, queue) => this.#unplaced.push(log, queue.takenCount, queue.offsetDelta)
   }
@@ -94,7 +94,7 @@ export class SentOffsets {
    * Registers the readers of a copy in whole batches, which has no merge. Those readers track their
    * own records.
    */
-  watchBatches(readers: readonly FollowedReader[]): void {
+  watchBatches(readers: readonly TrackingReader[]): void {
     this.#batchReaders = readers
   }
 

@@ -1,7 +1,7 @@
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { InputTable } from '../../records/input-table.ts'
 import type { RecordSink } from '../append/sink.ts'
-import type { LogReader } from './log-reader.ts'
+import type { QueuedLogReader } from './log-reader.ts'
 import type { RecordChanges, RecordQueue } from './record-queue.ts'
 
 /**
@@ -10,7 +10,7 @@ import type { RecordChanges, RecordQueue } from './record-queue.ts'
  * losers, in which each record costs one comparison for each level.
  */
 export class TimeMerge {
-  readonly #readers: readonly LogReader[]
+  readonly #readers: readonly QueuedLogReader[]
   readonly #table = new InputTable()
   /** The time of the first record of each reader; Infinity if it has none. */
   readonly #times: Float64Array
@@ -26,7 +26,7 @@ export class TimeMerge {
    * @param onTake called before each record is taken from a reader's queue
    */
   constructor(
-    readers: readonly LogReader[],
+    readers: readonly QueuedLogReader[],
     maxRecords: number,
     changes: RecordChanges,
     onTake?: (reader: number, queue: RecordQueue) => void,
@@ -52,7 +52,7 @@ export class TimeMerge {
    * that reader, and calls {@link reorder}.
    * @returns undefined after the last record
    */
-  addTo(sink: RecordSink): LogReader | undefined {
+  addTo(sink: RecordSink): QueuedLogReader | undefined {
     const table = this.#table
     while (this.#left > 0) {
       const reader = this.#readers[this.#winner]
@@ -93,6 +93,6 @@ export class TimeMerge {
   }
 }
 
-function timeOf(reader: LogReader | undefined): number {
+function timeOf(reader: QueuedLogReader | undefined): number {
   return reader === undefined || reader.queue.isEmpty ? Infinity : reader.queue.time
 }

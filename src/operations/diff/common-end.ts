@@ -18,9 +18,9 @@ export interface CommonEnd {
   /**
    * The offset after the last batch that both logs have, or undefined if they have none in common.
    */
-  commonTo?: bigint
+  commonEndOffset?: bigint
   /** The first batch of the follower that the leader is known not to have. */
-  foreign?: { readonly offset: bigint; readonly reason: Foreign }
+  divergent?: { readonly offset: bigint; readonly reason: DivergenceReason }
   /**
    * Damage in the leader's log that prevents the comparison of a batch between `commonTo` and
    * `divergent`.
@@ -32,7 +32,7 @@ export interface CommonEnd {
  * The reason why the leader does not have a follower's batch: it has another epoch at that offset,
  * has other records in the same epoch, or ends before it.
  */
-export type Foreign = 'other-epoch' | 'other-records' | 'beyond-end'
+export type DivergenceReason = 'other-epoch' | 'other-records' | 'beyond-end'
 
 /** The factor by which each attempt begins further back than the one before. */
 const GROWTH = 16n
@@ -53,7 +53,8 @@ export function findCommonEnd(
     try {
       follower = new ReplicaLog(replicas.follower, leader.startOffset)
       const found = compare({ follower, leader }, replicas.follower.logEndOffset)
-      if (found.commonTo !== undefined || follower.startOffset > near - distance) return found
+      if (found.commonEndOffset !== undefined || follower.startOffset > near - distance)
+        return found
     } finally {
       leader.close()
       follower?.close()
@@ -79,9 +80,9 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
     const { baseOffset, lastOffset } = follower.batch
     const offset = highest(baseOffset, follower.startOffset)
     const verdict = judgeBatch(logs, offset)
-    if (verdict === 'common') found = { commonTo: lastOffset + 1n }
+    if (verdict === 'common') found = { commonEndOffset: lastOffset + 1n }
     else if (verdict === 'damaged') found.damage ??= leader.damage.at(-1)
-    else if (verdict !== 'unknown') return { ...found, foreign: { offset, reason: verdict } }
+    else if (verdict !== 'unknown') return { ...found, divergent: { offset, reason: verdict } }
     if (lastOffset + 1n >= endOffset) break
   }
   return found
@@ -94,9 +95,9 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
 function judgeBatch(
   { follower, leader }: Logs,
   firstOffset: bigint,
-): Foreign | 'common' | 'damaged' | 'unknown' {
+): DivergenceReason | 'common' | 'damaged' | 'unknown' {
   advanceTo(leader, firstOffset)
-  if (follower.hasBatchOf(leader)) return 'common'
+  if (follower.hasSameBatchAs(leader)) return 'common'
   let verdict: 'common' | 'damaged' | 'unknown' = 'unknown'
   let record = follower.recordFrom(firstOffset)
   for (; record !== undefined; record = follower.recordFrom(record.offset + 1n)) {

@@ -7,9 +7,9 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { diskFileSystem, isFolder } from '../../storage/index.ts'
-import { type FollowerAndLeader, hasDiverged, matchLeader } from './leader-match.ts'
+import { type FollowerAndLeader, hasDivergedFromLeader, matchLeader } from './leader-match.ts'
 import type { ReplicaDiff } from './replica-diff.ts'
-import type { RootDiff } from './replica-pairs.ts'
+import type { LogDirDiff } from './replica-pairs.ts'
 import type { PartitionStates } from './replica-states.ts'
 
 /**
@@ -28,7 +28,7 @@ export interface DivergedPair {
 export function divergedInPair(
   source: Source,
   paths: readonly ResolvedPath[],
-  diff: ReplicaDiff | RootDiff,
+  diff: ReplicaDiff | LogDirDiff,
 ): DivergedPair[] {
   const [a = [], b = []] = paths.map(partitionsAt)
   const [inA, inB] = [a, b].map((all) => new Map(all.map((each) => [each.name, each])))
@@ -46,7 +46,10 @@ export function divergedInPair(
     .flatMap(({ follower, leader, alone }) => {
       if (follower === undefined || leader === undefined || alone.batches === 0) return []
       if (!isOnDisk(source, follower.dir) || !needsTruncation({ follower, leader })) return []
-      return { follower: source.shown(follower.shown), leader: source.shown(leader.shown) }
+      return {
+        follower: source.toDisplayText(follower.displayPath),
+        leader: source.toDisplayText(leader.displayPath),
+      }
     })
 }
 
@@ -59,7 +62,7 @@ export function divergedInCluster(
     const leader = replicas.find(({ isBest }) => isBest)?.path ?? null
     return replicas.flatMap(({ path, divergence }) =>
       divergence !== null && path !== null && leader !== null && isOnDisk(source, path)
-        ? { follower: source.shown(path), leader: source.shown(leader) }
+        ? { follower: source.toDisplayText(path), leader: source.toDisplayText(leader) }
         : [],
     )
   })
@@ -67,7 +70,7 @@ export function divergedInCluster(
 
 function needsTruncation(replicas: FollowerAndLeader): boolean {
   try {
-    return hasDiverged(matchLeader(replicas))
+    return hasDivergedFromLeader(matchLeader(replicas))
   } catch (error) {
     // The truncation would be refused with the same error, so it is not suggested.
     if (error instanceof KafkatsError) return false

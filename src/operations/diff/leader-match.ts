@@ -7,9 +7,9 @@ import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import { walkOnListings } from '../../sources/locate/live-partition.ts'
-import { extentOf } from '../../sources/locate/replica-extent.ts'
-import { type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { replicaExtentOf } from '../../sources/locate/replica-extent.ts'
+import { type PartitionPath, toDisplayText } from '../../sources/locate/resolve-path.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import {
   type EpochEntry,
   hasMounts,
@@ -18,7 +18,12 @@ import {
   matchingOffset,
   topicIdIn,
 } from '../../storage/index.ts'
-import { type CommonEnd, findCommonEnd, type Foreign, type MeasuredReplica } from './common-end.ts'
+import {
+  type CommonEnd,
+  findCommonEnd,
+  type DivergenceReason,
+  type MeasuredReplica,
+} from './common-end.ts'
 import type { DamagedOffsets } from './replica-log.ts'
 
 /** Two replicas of a partition. The leader's log is the authority. */
@@ -35,7 +40,7 @@ export interface LeaderMatch {
    */
   readonly offset: bigint | undefined
   /** The reason for the divergence, if a batch shows it. */
-  readonly reason: Foreign | undefined
+  readonly reason: DivergenceReason | undefined
   /**
    * The latest leader epoch that each replica knows, even one without records, or -1 if it knows
    * none.
@@ -46,7 +51,7 @@ export interface LeaderMatch {
 }
 
 interface Side extends MeasuredReplica {
-  readonly shown: string
+  readonly displayPath: string
   readonly epochs: readonly EpochEntry[]
 }
 
@@ -66,44 +71,53 @@ export function matchLeader(replicas: FollowerAndLeader): LeaderMatch {
     // being written.
     return match(...(listed.map(sideOf) as [Side, Side]))
   }
-  return resultOf(walkOnListings([replicas.follower, replicas.leader], walk))
+  return walkToEndSync(walkOnListings([replicas.follower, replicas.leader], walk))
 }
 
 /**
  * Returns whether the follower has records that the leader has replaced. A longer log in the same
  * epoch has not diverged, because the other log may only be behind, as a backup is.
  */
-export function hasDiverged({ offset, reason, latestEpochs }: LeaderMatch): boolean {
+export function hasDivergedFromLeader({ offset, reason, latestEpochs }: LeaderMatch): boolean {
   const lead = latestEpochs.leader - latestEpochs.follower
   return offset !== undefined && (lead > 0 || (lead === 0 && reason === 'other-records'))
 }
 
 function sideOf(path: PartitionPath): Side {
-  const { fs, dir, shown } = path
-  return { ...extentOf(path), path, shown: shownOn(fs, shown), epochs: knownEpochs(fs, dir) }
+  const { fs, dir, displayPath } = path
+  return {
+    ...replicaExtentOf(path),
+    path,
+    displayPath: toDisplayText(fs, displayPath),
+    epochs: knownEpochs(fs, dir),
+  }
 }
 
 function match(follower: Side, leader: Side): LeaderMatch {
-  const identity = identityOf(follower.path, leader.path)
-  if (identity?.isProven === true) throw otherPartition(follower, leader, identity.text)
+  const mismatch = findPartitionMismatch(follower.path, leader.path)
+  if (mismatch?.isProven === true) throw otherPartitionError(follower, leader, mismatch.text)
   const byEpochs = offsetByEpochs(follower, leader)
   const found = findCommonEnd({ follower, leader }, lowest(byEpochs, leader.logEndOffset))
-  const { commonTo, foreign, damage } = found
-  if (commonTo === undefined && identity !== undefined)
-    throw otherPartition(follower, leader, `${identity.text}, and they have no batch in common`)
-  if (commonTo === undefined && foreign?.reason === 'other-records') {
-    const text = `it has other records in the same leader epoch from offset ${foreign.offset} on, and no batch in common`
-    throw otherPartition(follower, leader, text)
+  const { commonEndOffset, divergent, damage } = found
+  if (commonEndOffset === undefined && mismatch !== undefined)
+    throw otherPartitionError(
+      follower,
+      leader,
+      `${mismatch.text}, and they have no batch in common`,
+    )
+  if (commonEndOffset === undefined && divergent?.reason === 'other-records') {
+    const text = `it has other records in the same leader epoch from offset ${divergent.offset} on, and no batch in common`
+    throw otherPartitionError(follower, leader, text)
   }
-  const offset = confirmed(byEpochs, found)
+  const offset = correctByBatches(byEpochs, found)
   // If the leader's checkpoint lists a later epoch, it is not stale at this offset, so the damaged
   // batches are not needed.
   const isListed = offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
-  if (damage !== undefined && !isListed) throw damagedLeader(follower, leader, damage)
+  if (damage !== undefined && !isListed) throw damagedLeaderError(follower, leader, damage)
   const start = leader.logStartOffset
   return {
-    offset: foreign !== undefined || offset < follower.logEndOffset ? offset : undefined,
-    reason: foreign?.reason,
+    offset: divergent !== undefined || offset < follower.logEndOffset ? offset : undefined,
+    reason: divergent?.reason,
     latestEpochs: { follower: latestEpochOf(follower), leader: latestEpochOf(leader) },
     laterStart: start >= offset && start > follower.logStartOffset ? start : undefined,
   }
@@ -111,7 +125,7 @@ function match(follower: Side, leader: Side): LeaderMatch {
 
 function offsetByEpochs(follower: Side, leader: Side): bigint {
   // The checkpoint of a damaged log still says where the epochs of the lost records began.
-  const isWhole = leader.end === 'clean' && leader.formerEndOffset === leader.logEndOffset
+  const isWhole = leader.end === 'clean' && leader.expectedEndOffset === leader.logEndOffset
   const logEndOffset = highest(
     leader.logEndOffset,
     isWhole ? undefined : leader.epochs.at(-1)?.startOffset,
@@ -127,13 +141,14 @@ function offsetByEpochs(follower: Side, leader: Side): bigint {
  * Corrects the offset from the epochs by the batches, so that no batch that both logs have is
  * removed, and none stays that the leader lacks.
  */
-function confirmed(offset: bigint, { commonTo, foreign }: CommonEnd): bigint {
-  if (foreign !== undefined && foreign.offset < offset) return commonTo ?? foreign.offset
-  return highest(offset, commonTo)
+function correctByBatches(offset: bigint, { commonEndOffset, divergent }: CommonEnd): bigint {
+  if (divergent !== undefined && divergent.offset < offset)
+    return commonEndOffset ?? divergent.offset
+  return highest(offset, commonEndOffset)
 }
 
-function latestEpochOf({ epochs, lastEpoch, formerEndOffset }: Side): number {
-  const listed = epochs.findLast(({ startOffset }) => startOffset <= formerEndOffset)
+function latestEpochOf({ epochs, lastEpoch, expectedEndOffset }: Side): number {
+  const listed = epochs.findLast(({ startOffset }) => startOffset <= expectedEndOffset)
   return Math.max(lastEpoch, listed?.epoch ?? -1)
 }
 
@@ -142,7 +157,7 @@ function latestEpochOf({ epochs, lastEpoch, formerEndOffset }: Side): number {
  * none. A copy may have any name, so names are proof only if both are in log directories, or if
  * they are different partitions of the same topic.
  */
-function identityOf(
+function findPartitionMismatch(
   own: PartitionPath,
   other: PartitionPath,
 ): { readonly text: string; readonly isProven: boolean } | undefined {
@@ -151,27 +166,35 @@ function identityOf(
   if (haveIds && ownId !== otherId)
     return { text: `it has topic id ${otherId}, not ${ownId}`, isProven: true }
   if (own.partition < 0 || other.partition < 0) return undefined
-  const isProven = own.topic === other.topic || (own.root !== undefined && other.root !== undefined)
+  const isProven =
+    own.topic === other.topic || (own.logDir !== undefined && other.logDir !== undefined)
   if (own.topic !== other.topic && !haveIds)
     return { text: `it is of topic ${other.topic}, not ${own.topic}`, isProven }
   if (own.partition === other.partition) return undefined
   return { text: `it is partition ${other.partition}, not ${own.partition}`, isProven }
 }
 
-function otherPartition(follower: Side, leader: Side, why: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${leader.shown} is no replica of ${follower.shown}: ${why}`, {
-    file: leader.shown,
-    hint: 'name the same partition of the leader, or an offset with --to-offset',
-  })
+function otherPartitionError(follower: Side, leader: Side, why: string): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `${leader.displayPath} is no replica of ${follower.displayPath}: ${why}`,
+    {
+      file: leader.displayPath,
+      hint: 'name the same partition of the leader, or an offset with --to-offset',
+    },
+  )
 }
 
-function damagedLeader(follower: Side, leader: Side, damage: DamagedOffsets): CorruptBatchError {
+function damagedLeaderError(
+  follower: Side,
+  leader: Side,
+  damage: DamagedOffsets,
+): CorruptBatchError {
   const { firstOffset: offset, message } = damage
   const repair = hasMounts(leader.path.fs)
-    ? `"kafkats verify ${shellQuoted(leader.shown)}" shows the damage`
-    : `"${repairCommand('recover', leader.shown, '--from', follower.shown, '--dry-run')}" shows whether this replica can repair it`
+    ? `"kafkats verify ${shellQuoted(leader.displayPath)}" shows the damage`
+    : `"${repairCommand('recover', leader.displayPath, '--from', follower.displayPath, '--dry-run')}" shows whether this replica can repair it`
   return new CorruptBatchError(
-    `${follower.shown} was not truncated, because ${leader.shown} is damaged at offset ${offset}, where the logs may diverge: ${message}`,
-    { file: leader.shown, offset, hint: `name an intact replica as the leader; ${repair}` },
+    `${follower.displayPath} was not truncated, because ${leader.displayPath} is damaged at offset ${offset}, where the logs may diverge: ${message}`,
+    { file: leader.displayPath, offset, hint: `name an intact replica as the leader; ${repair}` },
   )
 }

@@ -9,19 +9,19 @@ import { storedStartOf } from '../../sources/locate/log-start.ts'
 import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 
 /** The place of a batch in one replica: its segment and its byte position there. */
-export interface BatchPlace {
+export interface ReplicaPosition {
   /** The name of the `.log` file. */
   readonly file: string
   readonly position: number
 }
 
 /** A range of bytes in a replica that holds no intact batch. */
-export interface DamagedBytes extends BatchPlace {
+export interface DamagedReplicaBytes extends ReplicaPosition {
   readonly bytes: number
   readonly message: string
 }
 
-export type OnDamage = (damage: DamagedBytes) => void
+export type OnDamage = (damage: DamagedReplicaBytes) => void
 
 /**
  * A cursor over the intact batches of one replica, from its log start offset on, with which `diff`
@@ -36,7 +36,7 @@ export class ReplicaCursor {
   readonly #onDamage: OnDamage
   /** The current batch, or undefined at the end. It is valid until the cursor advances. */
   batch: Batch | undefined
-  place: BatchPlace | undefined
+  place: ReplicaPosition | undefined
   /** The total size of the batches before the current one, for the progress display. */
   bytesPassed = 0
 
@@ -71,7 +71,7 @@ export class ReplicaCursor {
           break
         }
         case 'tail':
-          this.#tail(event.error)
+          this.#reportTail(event.error)
           return
         case 'gap':
         case 'corrected': // not asked for
@@ -86,10 +86,10 @@ export class ReplicaCursor {
    * Reports an incomplete last batch as damage, unless the log is being written or the bytes are
    * preallocated space.
    */
-  #tail(error: CorruptBatchError): void {
+  #reportTail(error: CorruptBatchError): void {
     const { file = '', position = 0, message } = error
-    const { fs, dir, root } = this.#partition
-    if (hasLiveWriter(fs, dir, root) || findUnusedSpace(this.#partition, error) !== undefined)
+    const { fs, dir, logDir } = this.#partition
+    if (hasLiveWriter(fs, dir, logDir) || findUnusedSpace(this.#partition, error) !== undefined)
       return
     const bytes = (fs.stat(file)?.size ?? position) - position
     this.#onDamage({ file: basename(file), position, bytes, message })
@@ -99,7 +99,7 @@ export class ReplicaCursor {
    * Returns whether the current batches of both cursors have the same bytes, apart from records
    * below a log start offset.
    */
-  hasBatchOf(other: ReplicaCursor): boolean {
+  hasSameBatchAs(other: ReplicaCursor): boolean {
     const [own, theirs] = [this.batch, other.batch]
     if (own === undefined || theirs === undefined) return false
     return isSame(own, theirs) || this.#isCutTo(theirs) || other.#isCutTo(own)

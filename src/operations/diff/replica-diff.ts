@@ -1,19 +1,19 @@
 /** Compares two replicas of a partition, called A and B, batch by batch for the `diff` command. */
 import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { type BatchPlace, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
+import { type ReplicaPosition, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
 
 /**
  * The first batch in which two replicas differ. `file` and `position` are those in A, or in B if
  * only B has the batch.
  */
-export interface FirstDifference extends BatchPlace {
+export interface FirstDifference extends ReplicaPosition {
   /** The batch's first offset. */
   readonly offset: bigint
   /** The batch's place in A, or null if A has nothing at that offset. */
-  readonly a: BatchPlace | null
+  readonly a: ReplicaPosition | null
   /** The batch's place in B, or null if B has nothing at that offset. */
-  readonly b: BatchPlace | null
+  readonly b: ReplicaPosition | null
 }
 
 export interface OffsetRange {
@@ -23,7 +23,7 @@ export interface OffsetRange {
 }
 
 /** The batches of one replica that the other lacks, or has with different bytes. */
-export interface Alone {
+export interface UnmatchedBatches {
   /** The runs of consecutive such batches, in order. */
   readonly ranges: readonly OffsetRange[]
   /** The number of further runs that `ranges` does not list. */
@@ -55,8 +55,8 @@ export interface ReplicaDiff {
   /** The leader epoch of the batch that holds `commonOffset`. */
   readonly commonEpoch: number | null
   readonly firstDifference: FirstDifference | null
-  readonly onlyA: Alone
-  readonly onlyB: Alone
+  readonly onlyA: UnmatchedBatches
+  readonly onlyB: UnmatchedBatches
   /**
    * The damage, in the order of the offsets. The other replica's batches at those offsets are
    * counted in `onlyA` or `onlyB`.
@@ -131,8 +131,8 @@ export function smallestOf(offsets: readonly (bigint | undefined)[]): bigint | u
 class Comparison {
   readonly #a: ReplicaCursor
   readonly #b: ReplicaCursor
-  readonly #onlyA = new AloneBatches()
-  readonly #onlyB = new AloneBatches()
+  readonly #onlyA = new UnmatchedCounter()
+  readonly #onlyB = new UnmatchedCounter()
   /**
    * The first offset of the replica that begins later. A batch below it is in one replica only
    * because that one begins earlier.
@@ -150,7 +150,7 @@ class Comparison {
   step(lastOffset: bigint): void {
     const [batchA, batchB] = [this.#a.batch, this.#b.batch]
     const sharedFrom = (this.#sharedFrom ??= laterStartOf(batchA, batchB))
-    if (batchA !== undefined && this.#a.hasBatchOf(this.#b)) {
+    if (batchA !== undefined && this.#a.hasSameBatchAs(this.#b)) {
       if (!this.#differs) this.#common = { offset: lastOffset, epoch: batchA.partitionLeaderEpoch }
       this.#onlyA.runs.end()
       this.#onlyB.runs.end()
@@ -221,27 +221,27 @@ export class OffsetRuns {
     this.#open = undefined
   }
 
-  result(): Pick<Alone, 'ranges' | 'moreRanges'> {
+  result(): Pick<UnmatchedBatches, 'ranges' | 'moreRanges'> {
     return { ranges: this.#ranges, moreRanges: this.#more }
   }
 }
 
-class AloneBatches {
+class UnmatchedCounter {
   readonly runs = new OffsetRuns()
   readonly #counts = { batches: 0, records: 0, bytes: 0 }
 
   add(batch: Batch): void {
     this.#counts.batches++
-    this.#counts.records += countRecords(batch)
+    this.#counts.records += recordCountOf(batch)
     this.#counts.bytes += batch.sizeInBytes
     this.runs.add({ firstOffset: batch.baseOffset, lastOffset: batch.lastOffset })
   }
 
-  result(): Alone {
+  result(): UnmatchedBatches {
     return { ...this.runs.result(), ...this.#counts }
   }
 }
 
-export function countRecords(batch: Batch): number {
+export function recordCountOf(batch: Batch): number {
   return batch.count ?? [...batch.records()].length
 }

@@ -8,11 +8,11 @@ import {
   segmentBases,
   SwapView,
 } from '../../storage/index.ts'
-import { type Absence as MissingRange, reasonOf } from '../../sources/losses/absence.ts'
+import { type Absence as MissingRange, absenceReasonOf } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
-import type { Replica } from '../../sources/locate/replicas.ts'
+import type { RankedReplica } from '../../sources/locate/replicas.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
-import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
+import { type ReplicaPosition, type DamagedReplicaBytes, ReplicaCursor } from './replica-cursor.ts'
 import { MAX_DAMAGE } from './replica-diff.ts'
 
 /**
@@ -24,7 +24,7 @@ export interface DamagedOffsets {
   /** The last offset, inclusive. Null if it is unknown, as at the end of a log. */
   readonly lastOffset: bigint | null
   /** The place where the damaged bytes begin, or null if the batches are missing altogether. */
-  readonly place: BatchPlace | null
+  readonly place: ReplicaPosition | null
   readonly message: string
 }
 
@@ -35,7 +35,7 @@ export interface DamagedOffsets {
  * - `damaged`: it lies in damaged bytes or in a lost range.
  * - `behind`: the log ends before it.
  */
-export type Absence = 'removed' | 'incomplete' | 'damaged' | 'behind'
+export type ReplicaAbsence = 'removed' | 'incomplete' | 'damaged' | 'behind'
 
 /**
  * A {@link ReplicaCursor} that also keeps track of the gap and the leader epoch before its current
@@ -66,9 +66,9 @@ export class ReplicaLog extends ReplicaCursor {
   readonly #lastEpoch: number
   readonly #lastSegment: bigint
   readonly #epochs: readonly EpochEntry[]
-  readonly #check: HeaderCheck
+  readonly #headerCheck: HeaderCheck
   /** The first damage that the cursor skipped on its way to the current batch. */
-  readonly #passed: { damage?: DamagedBytes | undefined }
+  readonly #skipped: { damage?: DamagedReplicaBytes | undefined }
   #previousEpoch = NO_PARTITION_LEADER_EPOCH
   /** The offset after the previous batch. */
   #nextOffset: bigint
@@ -80,20 +80,23 @@ export class ReplicaLog extends ReplicaCursor {
    */
   #isJudgedByReplica = false
   /** The offset after those that are lost at the log end, or 0 if none are. */
-  #lostTo = 0n
+  #lostEndOffset = 0n
   #segment = { file: '', baseOffset: 0n }
   #records: Iterator<LogRecord, void> | undefined
   #record: LogRecord | void = undefined
 
   /** @param from the offset at which the log is taken to begin */
-  constructor({ path: partition, lastEpoch }: Pick<Replica, 'path' | 'lastEpoch'>, from = 0n) {
-    const passed: { damage?: DamagedBytes | undefined } = {}
-    super(partition, (damage) => (passed.damage ??= damage), from)
+  constructor(
+    { path: partition, lastEpoch }: Pick<RankedReplica, 'path' | 'lastEpoch'>,
+    from = 0n,
+  ) {
+    const skipped: { damage?: DamagedReplicaBytes | undefined } = {}
+    super(partition, (damage) => (skipped.damage ??= damage), from)
     const { dir } = partition
     const fs = SwapView.over(partition.fs, dir)
     const bases = segmentBases(fs, dir)
     const [firstSegment = 0n] = bases
-    this.#passed = passed
+    this.#skipped = skipped
     this.#missing = new MissingOffsets(partition)
     const start = this.#missing.atStart()
     this.#lostStart = start?.fate === 'lost' && start.to > from ? start : undefined
@@ -105,7 +108,7 @@ export class ReplicaLog extends ReplicaCursor {
     this.#nextOffset = this.startOffset
     this.#lastSegment = bases.at(-1) ?? 0n
     this.#epochs = knownEpochs(fs, dir)
-    this.#check = HeaderCheck.ofPartition(fs, dir)
+    this.#headerCheck = HeaderCheck.ofPartition(fs, dir)
   }
 
   override advance(): void {
@@ -122,8 +125,8 @@ export class ReplicaLog extends ReplicaCursor {
   }
 
   #checkGap(): void {
-    const { damage } = this.#passed
-    this.#passed.damage = undefined
+    const { damage } = this.#skipped
+    this.#skipped.damage = undefined
     if (damage !== undefined) {
       this.#reportGap(damage.message, { file: damage.file, position: damage.position })
     } else this.#reportLoss(this.#lostStart ?? this.#judgeGap(false))
@@ -135,12 +138,12 @@ export class ReplicaLog extends ReplicaCursor {
   #checkEnd(): void {
     const end = this.#missing.atEnd(highest(this.#nextOffset, this.#lastSegment))
     if (end?.fate !== 'lost') return
-    this.#lostTo = end.to
+    this.#lostEndOffset = end.to
     this.#report({
       firstOffset: end.from,
       lastOffset: end.to - 1n,
       place: null,
-      message: reasonOf(end),
+      message: absenceReasonOf(end),
     })
   }
 
@@ -148,9 +151,9 @@ export class ReplicaLog extends ReplicaCursor {
    * Corrects and reports a damaged leader epoch. No checksum covers it, and a flipped bit must not
    * be mistaken for a divergence.
    */
-  #checkEpoch(batch: Batch, place: BatchPlace): void {
+  #checkEpoch(batch: Batch, place: ReplicaPosition): void {
     const end = place.position + batch.sizeInBytes
-    const right = this.#check.correctEpoch(batch, { segment: this.#segment.baseOffset, end })
+    const right = this.#headerCheck.correctEpoch(batch, { segment: this.#segment.baseOffset, end })
     this.epoch = right ?? batch.partitionLeaderEpoch
     if (right === undefined) return
     const message = `the leader epoch is ${batch.partitionLeaderEpoch} instead of ${right}`
@@ -168,10 +171,10 @@ export class ReplicaLog extends ReplicaCursor {
   }
 
   #reportLoss(range: MissingRange | undefined): void {
-    if (range?.fate === 'lost') this.#reportGap(reasonOf(range))
+    if (range?.fate === 'lost') this.#reportGap(absenceReasonOf(range))
   }
 
-  #reportGap(message: string, place: BatchPlace | null = null): void {
+  #reportGap(message: string, place: ReplicaPosition | null = null): void {
     const [firstOffset, end] = [this.#nextOffset, this.#gapEnd]
     if (end > firstOffset) this.unreadableOffsets += end - firstOffset
     this.#gap = { firstOffset, lastOffset: end > firstOffset ? end - 1n : null, place, message }
@@ -219,11 +222,11 @@ export class ReplicaLog extends ReplicaCursor {
    * Returns why this replica lacks an offset that another replica with the same history has. A gap
    * that has no explanation is added to `damage`.
    */
-  explainAbsence(offset: bigint): Absence {
+  explainAbsence(offset: bigint): ReplicaAbsence {
     if (offset < this.startOffset) return 'removed'
     const isInGap = offset < this.#gapEnd
     if (!isInGap && this.batch === undefined)
-      return this.#gap?.lastOffset === null || offset < this.#lostTo ? 'damaged' : 'behind'
+      return this.#gap?.lastOffset === null || offset < this.#lostEndOffset ? 'damaged' : 'behind'
     if (isInGap && this.#gap === undefined && !this.#isJudgedByReplica) {
       this.#isJudgedByReplica = true
       this.#reportLoss(this.#judgeGap(true))
@@ -241,6 +244,6 @@ export class ReplicaLog extends ReplicaCursor {
 
   override close(): void {
     super.close()
-    this.#check.close()
+    this.#headerCheck.close()
   }
 }

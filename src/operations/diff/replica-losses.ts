@@ -5,9 +5,9 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { LogRecord } from '../../records/record.ts'
-import type { Replica as RankedReplica } from '../../sources/locate/replicas.ts'
+import type { RankedReplica } from '../../sources/locate/replicas.ts'
 import {
-  countRecords,
+  recordCountOf,
   type OffsetRange,
   OffsetRuns,
   smallestOf,
@@ -70,10 +70,10 @@ export interface ReplicaLosses {
 }
 
 /** A batch or a single record, with the replicas that hold it. */
-interface Held extends OffsetRange {
+interface SharedRecords extends OffsetRange {
   readonly epoch: number
   readonly records: number
-  readonly holders: Replica[]
+  readonly holders: ComparedReplica[]
 }
 
 /**
@@ -85,9 +85,9 @@ interface Held extends OffsetRange {
 export function* replicaLosses(
   ranked: readonly RankedReplica[],
 ): Generator<number, ReplicaLosses, void> {
-  const replicas: Replica[] = []
+  const replicas: ComparedReplica[] = []
   try {
-    for (const each of ranked) replicas.push(new Replica(each))
+    for (const each of ranked) replicas.push(new ComparedReplica(each))
   } catch (error) {
     for (const { log } of replicas) log.close()
     throw error
@@ -101,13 +101,13 @@ export function* replicaLosses(
 }
 
 class Comparison {
-  readonly #replicas: readonly Replica[]
-  readonly #best: Replica | undefined
+  readonly #replicas: readonly ComparedReplica[]
+  readonly #best: ComparedReplica | undefined
   readonly #everything = new LossCount()
   /** The first offset that has not been compared yet. */
   #nextOffset = 0n
 
-  constructor(replicas: readonly Replica[]) {
+  constructor(replicas: readonly ComparedReplica[]) {
     this.#replicas = replicas
     this.#best = replicas[0]
   }
@@ -128,7 +128,7 @@ class Comparison {
    * whole. Returns undefined if the batches differ or a log starts inside the batch, and only then
    * are records decoded.
    */
-  #sharedBatch(holders: Replica[], lastOffset: bigint): Held | undefined {
+  #sharedBatch(holders: ComparedReplica[], lastOffset: bigint): SharedRecords | undefined {
     const first = holders[0]?.log
     if (first?.batch === undefined) return undefined
     const { batch, epoch } = first
@@ -140,14 +140,14 @@ class Comparison {
       ) &&
       holders.every(
         ({ log }) =>
-          log === first || (log.batch?.baseOffset === firstOffset && log.hasBatchOf(first)),
+          log === first || (log.batch?.baseOffset === firstOffset && log.hasSameBatchAs(first)),
       )
     if (!isWhole) return undefined
     return {
       firstOffset,
       lastOffset,
       epoch,
-      records: batch.isControl ? 0 : countRecords(batch),
+      records: batch.isControl ? 0 : recordCountOf(batch),
       holders,
     }
   }
@@ -157,17 +157,17 @@ class Comparison {
    * @param versions the contents that the replicas have at the same offsets. There are several if
    * replicas contradict each other.
    */
-  #count(versions: readonly Held[]): void {
-    for (const held of versions) {
-      const others = this.#replicas.filter((each) => !held.holders.includes(each))
-      const opposed = others.filter((each) => each.contradicts(held, versions))
+  #count(versions: readonly SharedRecords[]): void {
+    for (const shared of versions) {
+      const others = this.#replicas.filter((each) => !shared.holders.includes(each))
+      const opposed = others.filter((each) => each.contradicts(shared, versions))
       const isDiverged = opposed.some((each) => each === this.#best)
-      this.#everything.add(held, isDiverged)
+      this.#everything.add(shared, isDiverged)
       for (const replica of others) {
-        if (opposed.includes(replica)) replica.divergeFrom(held, isDiverged)
-        else replica.lack(held, isDiverged)
+        if (opposed.includes(replica)) replica.divergeFrom(shared, isDiverged)
+        else replica.countMissing(shared, isDiverged)
       }
-      if (versions.length === 1) for (const { lost } of held.holders) lost.runs.end()
+      if (versions.length === 1) for (const { lost } of shared.holders) lost.runs.end()
     }
   }
 
@@ -182,14 +182,14 @@ class Comparison {
 
 /** Yields, for each offset of the range, the different records that the replicas have there. */
 function* recordsOf(
-  replicas: readonly Replica[],
+  replicas: readonly ComparedReplica[],
   firstOffset: bigint,
   lastOffset: bigint,
-): Generator<readonly Held[], void, void> {
+): Generator<readonly SharedRecords[], void, void> {
   for (let from = firstOffset; ;) {
     const offset = smallestOf(replicas.map(({ log }) => log.recordFrom(from)?.offset))
     if (offset === undefined || offset > lastOffset) return
-    const versions: (Held & { readonly record: LogRecord })[] = []
+    const versions: (SharedRecords & { readonly record: LogRecord })[] = []
     for (const replica of replicas) {
       const record = replica.log.recordFrom(offset)
       if (record?.offset !== offset) continue
@@ -215,30 +215,33 @@ function* recordsOf(
 }
 
 /** One replica, with the totals of what it was found to lack. */
-class Replica {
+class ComparedReplica {
   readonly log: ReplicaLog
   readonly lost = new LossCount()
-  readonly #shown: string
+  readonly #displayPath: string
   /** The first place at which this replica contradicts each other replica. */
-  readonly #divergences = new Map<Replica | undefined, Divergence>()
+  readonly #divergences = new Map<ComparedReplica | undefined, Divergence>()
   /** The replicas from which this one's damage could be repaired. */
-  readonly #sources = new Set<Replica>()
+  readonly #sources = new Set<ComparedReplica>()
   #removedRecords = 0
   #shortfall: 'incomplete' | 'behind' | undefined
   /**
    * The number of this replica's unreadable offsets that another replica has, and the last of them.
    */
-  #elsewhere = { count: 0n, lastOffset: -1n }
+  #intactElsewhere = { count: 0n, lastOffset: -1n }
 
   constructor(found: RankedReplica) {
     this.log = new ReplicaLog(found)
-    this.#shown = found.path.shown
+    this.#displayPath = found.path.displayPath
   }
 
   /**
    * Returns whether records that this replica lacks belong to a history that contradicts its own.
    */
-  contradicts({ firstOffset, epoch, holders }: Held, versions: readonly Held[]): boolean {
+  contradicts(
+    { firstOffset, epoch, holders }: SharedRecords,
+    versions: readonly SharedRecords[],
+  ): boolean {
     return (
       versions.some((each) => each.holders.includes(this)) ||
       holders.every((each) => this.#divergences.has(each)) ||
@@ -249,44 +252,45 @@ class Replica {
   /**
    * Counts records of a contradicting history as lost, and notes the divergence in both replicas.
    */
-  divergeFrom(held: Held, isDiverged: boolean): void {
-    this.lost.add(held, isDiverged)
-    for (const holder of held.holders) {
+  divergeFrom(shared: SharedRecords, isDiverged: boolean): void {
+    this.lost.add(shared, isDiverged)
+    for (const holder of shared.holders) {
       if (this.#divergences.has(holder)) continue
-      this.#divergences.set(holder, { offset: held.firstOffset, epoch: this.log.epoch })
-      holder.#divergences.set(this, { offset: held.firstOffset, epoch: held.epoch })
+      this.#divergences.set(holder, { offset: shared.firstOffset, epoch: this.log.epoch })
+      holder.#divergences.set(this, { offset: shared.firstOffset, epoch: shared.epoch })
     }
   }
 
   /** Counts missing records that fit this replica's own history. */
-  lack(held: Held, isDiverged: boolean): void {
-    const absence = this.log.explainAbsence(held.firstOffset)
+  countMissing(shared: SharedRecords, isDiverged: boolean): void {
+    const absence = this.log.explainAbsence(shared.firstOffset)
     if (absence === 'removed') {
-      this.#removedRecords += held.records
+      this.#removedRecords += shared.records
       this.lost.runs.end()
       return
     }
-    this.lost.add(held, isDiverged)
-    if (absence === 'damaged') this.#noteSource(held)
+    this.lost.add(shared, isDiverged)
+    if (absence === 'damaged') this.#noteSource(shared)
     else this.#shortfall ??= absence
   }
 
-  #noteSource({ firstOffset, lastOffset, holders }: Held): void {
+  #noteSource({ firstOffset, lastOffset, holders }: SharedRecords): void {
     // If an offset has several versions, only the first counts, which is that of the better
     // replica.
-    if (firstOffset <= this.#elsewhere.lastOffset) return
-    this.#elsewhere.lastOffset = lastOffset
-    if (this.log.isUnreadable(firstOffset)) this.#elsewhere.count += lastOffset - firstOffset + 1n
+    if (firstOffset <= this.#intactElsewhere.lastOffset) return
+    this.#intactElsewhere.lastOffset = lastOffset
+    if (this.log.isUnreadable(firstOffset))
+      this.#intactElsewhere.count += lastOffset - firstOffset + 1n
     const [first] = holders
     if (first !== undefined && !holders.some((each) => this.#sources.has(each)))
       this.#sources.add(first)
   }
 
   get unreadableOffsets(): bigint {
-    return this.log.unreadableOffsets - this.#elsewhere.count
+    return this.log.unreadableOffsets - this.#intactElsewhere.count
   }
 
-  verdict(best: Replica | undefined): ReplicaVerdict {
+  verdict(best: ComparedReplica | undefined): ReplicaVerdict {
     const { damage, moreDamage } = this.log
     const divergence = this.#divergences.get(best) ?? null
     const intact = divergence !== null ? 'diverged' : (this.#shortfall ?? 'complete')
@@ -297,7 +301,7 @@ class Replica {
       removedRecords: this.#removedRecords,
       damage,
       moreDamage,
-      repairFrom: Array.from(this.#sources, (each) => each.#shown),
+      repairFrom: Array.from(this.#sources, (each) => each.#displayPath),
     }
   }
 }
@@ -307,11 +311,11 @@ class LossCount {
   #records = 0
   #divergedRecords = 0
 
-  add(held: Held, isDiverged: boolean): void {
-    if (held.records === 0) return
-    this.runs.add(held)
-    this.#records += held.records
-    if (isDiverged) this.#divergedRecords += held.records
+  add(shared: SharedRecords, isDiverged: boolean): void {
+    if (shared.records === 0) return
+    this.runs.add(shared)
+    this.#records += shared.records
+    if (isDiverged) this.#divergedRecords += shared.records
   }
 
   result(): Loss {

@@ -3,21 +3,21 @@
  * operations/diff/replica-states.ts compares all replicas of a cluster.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { isKafkasOwn, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { mirrorKindOf } from '../../internal-topics/placement/mirror-state.ts'
 import {
   currentPartitions,
-  type DataRootPath,
+  type LogDirPath,
   logBytesOf,
-  needLog,
+  requireLog,
   type PartitionPath,
   type ResolvedPath,
 } from '../../sources/locate/resolve-path.ts'
 import { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
-import { HeldTopics } from '../../sources/locate/held-topics.ts'
+import { PinnedTopics } from '../../sources/locate/held-topics.ts'
 import {
   type ListedPartition,
   PartitionDeletedError,
@@ -37,7 +37,7 @@ interface ReplicaPair {
 }
 
 /** The result of comparing two log directories. */
-export interface RootDiff {
+export interface LogDirDiff {
   readonly partitions: readonly PartitionDiff[]
   readonly failures: readonly { readonly partition: string; readonly error: unknown }[]
 }
@@ -49,19 +49,19 @@ export interface RootDiff {
  *
  * Throws InvalidArgumentError if the log directory has no such replica.
  */
-export function withReplicas(source: Source): Source {
+export function narrowToReplica(source: Source): Source {
   const { fs, chosen, omissions } = source
   const partition = chosen.find((found) => found.kind === 'partition')
-  const root = chosen.find((found) => found.kind === 'data-root')
-  if (partition === undefined || root === undefined) return source
-  const replica = currentPartitions(root).find(({ name }) => name === partition.name)
+  const logDir = chosen.find((found) => found.kind === 'data-root')
+  if (partition === undefined || logDir === undefined) return source
+  const replica = currentPartitions(logDir).find(({ name }) => name === partition.name)
   if (replica === undefined) {
-    throw new InvalidArgumentError(`${root.shown} has no partition ${partition.name}`, {
-      file: root.shown,
+    throw new InvalidArgumentError(`${logDir.displayPath} has no partition ${partition.name}`, {
+      file: logDir.displayPath,
       hint: PAIR_HINT,
     })
   }
-  const paths = chosen.map((found) => (found === root ? replica : found).shown)
+  const paths = chosen.map((found) => (found === logDir ? replica : found).displayPath)
   return new Source(fs, paths, { allReplicas: true, omissions, onNote: (it) => source.note(it) })
 }
 
@@ -69,21 +69,21 @@ export function withReplicas(source: Source): Source {
 export async function diffOf(
   source: Source,
   options: OperationOptions,
-): Promise<ReplicaDiff | RootDiff> {
+): Promise<ReplicaDiff | LogDirDiff> {
   const [a, b] = source.chosen
   if (a === undefined || b === undefined)
     throw new InvalidArgumentError('only one of the two paths has the chosen partition')
-  const areRoots = a.kind === 'data-root' && b.kind === 'data-root'
-  const pairs = areRoots
+  const areLogDirs = a.kind === 'data-root' && b.kind === 'data-root'
+  const pairs = areLogDirs
     ? replicaPairs(a, b, source)
     : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
   survey(source, 'replicas')
   const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
   const partitions: PartitionDiff[] = []
-  const failures: RootDiff['failures'][number][] = []
+  const failures: LogDirDiff['failures'][number][] = []
   const both = pairs.filter((pair) => pair.a !== undefined && pair.b !== undefined)
-  const heldA = HeldTopics.of(both.flatMap((pair) => pair.a ?? []))
-  const heldB = HeldTopics.of(both.flatMap((pair) => pair.b ?? []))
+  const pinnedA = PinnedTopics.of(both.flatMap((pair) => pair.a ?? []))
+  const pinnedB = PinnedTopics.of(both.flatMap((pair) => pair.b ?? []))
   let done = 0
   try {
     for (const pair of pairs) {
@@ -94,27 +94,28 @@ export async function diffOf(
       }
       try {
         const walk = walkOnListings(
-          [heldA.begin(pair.a), heldB.begin(pair.b)],
+          [pinnedA.begin(pair.a), pinnedB.begin(pair.b)],
           (listed) => diffReplicas(...(listed as [ListedPartition, ListedPartition])),
           ({ damage }) => damage[0]?.message,
         )
         const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
         for (const each of [pair.a, pair.b]) reportMissing(source.omissions, each)
-        if (!areRoots) return diff
+        if (!areLogDirs) return diff
         partitions.push({ partition, ...diff })
       } catch (error) {
-        if (!areRoots) throw error
+        if (!areLogDirs) throw error
         if (!(error instanceof PartitionDeletedError)) failures.push({ partition, error })
-        else if (error.file === pair.a.shown) heldA.reportDeleted(pair.a, error, source.omissions)
-        else heldB.reportDeleted(pair.b, error, source.omissions)
+        else if (error.file === pair.a.displayPath)
+          pinnedA.reportDeleted(pair.a, error, source.omissions)
+        else pinnedB.reportDeleted(pair.b, error, source.omissions)
       }
-      heldA.release(pair.a)
-      heldB.release(pair.b)
+      pinnedA.release(pair.a)
+      pinnedB.release(pair.b)
       done += bytesOf(pair)
     }
   } finally {
-    heldA.close()
-    heldB.close()
+    pinnedA.close()
+    pinnedB.close()
   }
   return { partitions, failures }
 }
@@ -124,9 +125,9 @@ function bytesOf({ a, b }: Pick<ReplicaPair, 'a' | 'b'>): number {
 }
 
 function replicaAt(found: ResolvedPath): PartitionPath {
-  if (found.kind === 'partition') return needLog(found)
-  throw new InvalidArgumentError(`${found.shown} is not a partition directory`, {
-    file: found.shown,
+  if (found.kind === 'partition') return requireLog(found)
+  throw new InvalidArgumentError(`${found.displayPath} is not a partition directory`, {
+    file: found.displayPath,
     hint: PAIR_HINT,
   })
 }
@@ -138,23 +139,25 @@ function replicaAt(found: ResolvedPath): PartitionPath {
  */
 function uncopiedTopics(
   { fs }: Source,
-  { dir, partitions }: DataRootPath,
+  { dir, partitions }: LogDirPath,
 ): (topic: string) => boolean {
   const kind = mirrorKindOf(fs, dir)
   const present = new Set(partitions.map(({ topic }) => topic))
   return (topic) =>
     (kind !== undefined && topic === METADATA_TOPIC) ||
-    (kind === 'plain' && isKafkasOwn(topic) && (topic === OFFSETS_TOPIC || !present.has(topic)))
+    (kind === 'plain' &&
+      isKafkaInternalTopic(topic) &&
+      (topic === OFFSETS_TOPIC || !present.has(topic)))
 }
 
 /** Pairs the partitions of two log directories by name. Those that only B has come last. */
-function replicaPairs(a: DataRootPath, b: DataRootPath, source: Source): readonly ReplicaPair[] {
+function replicaPairs(a: LogDirPath, b: LogDirPath, source: Source): readonly ReplicaPair[] {
   const uncopied =
-    source.topic === undefined ? [a, b].map((root) => uncopiedTopics(source, root)) : []
+    source.topic === undefined ? [a, b].map((logDir) => uncopiedTopics(source, logDir)) : []
   const [inA, inB] = [a, b].map(
-    (root) =>
+    (logDir) =>
       new Map(
-        currentPartitions(root)
+        currentPartitions(logDir)
           .filter(
             ({ hasLog, topic }) => hasLog && !uncopied.some((isUncopied) => isUncopied(topic)),
           )

@@ -8,11 +8,11 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { namesText, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import type { ClusterPaths } from '../../sources/locate/cluster-paths.ts'
-import type { PartitionReplicas, Replica } from '../../sources/locate/replicas.ts'
+import type { PartitionReplicas, RankedReplica } from '../../sources/locate/replicas.ts'
 import { isChosen, requireChosen, Source, type TopicChoice } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { type Loss, replicaLosses, type ReplicaVerdict } from './replica-losses.ts'
-import type { RootDiff } from './replica-pairs.ts'
+import type { LogDirDiff } from './replica-pairs.ts'
 import { PartitionDeletedError, walkOnListings } from '../../sources/locate/live-partition.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
@@ -66,7 +66,7 @@ export interface PartitionStates {
   readonly unreadableOffsets: bigint
 }
 
-export interface ClusterDiff extends Pick<RootDiff, 'failures'> {
+export interface ClusterDiff extends Pick<LogDirDiff, 'failures'> {
   readonly partitions: readonly PartitionStates[]
 }
 
@@ -79,7 +79,7 @@ export async function clusterDiffOf(
   options: OperationOptions,
 ): Promise<ClusterDiff> {
   const whole = withLogDirectories(source)
-  const cluster = needCluster(whole)
+  const cluster = requireCluster(whole)
   const chosen = chosenIn(cluster, whole)
   requireChosen(whole, chosen, source.paths.join(', '))
   survey(source, 'metadata')
@@ -111,27 +111,32 @@ function withLogDirectories(source: Source): Source {
   const replicas = named.filter((each) => each.kind === 'partition')
   const [first] = replicas
   if (first === undefined || named.length !== paths.length) return source
-  if (replicas.some(({ name, root }) => name !== first.name || root === undefined)) return source
+  if (replicas.some(({ name, logDir }) => name !== first.name || logDir === undefined))
+    return source
   requireChosen(source, replicas, paths.join(', '))
-  const roots = paths.map((path, at) => (named[at]?.kind === 'partition' ? join(path, '..') : path))
-  return new Source(fs, roots, { topic: first.topic, partition: first.partition })
+  const logDirs = paths.map((path, at) =>
+    named[at]?.kind === 'partition' ? join(path, '..') : path,
+  )
+  return new Source(fs, logDirs, { topic: first.topic, partition: first.partition })
 }
 
-function needCluster({ cluster, clusters, named }: Source): ClusterPaths {
+function requireCluster({ cluster, clusters, named }: Source): ClusterPaths {
   if (cluster !== undefined) return cluster
   const hint =
     'name two paths to compare, or the log directories of several brokers of one cluster, or their parent'
   const fail = (text: string): never => {
     throw new InvalidArgumentError(text, { hint })
   }
-  if (named.length === 1) return fail(`there is nothing to compare ${named[0]?.shown} with`)
+  if (named.length === 1) return fail(`there is nothing to compare ${named[0]?.displayPath} with`)
   const other = named.find(({ kind }) => kind !== 'data-root')
-  if (other !== undefined) return fail(`${other.shown} is not a log directory`)
-  const roots = clusters[0]?.roots
-  if (roots === undefined)
+  if (other !== undefined) return fail(`${other.displayPath} is not a log directory`)
+  const logDirs = clusters[0]?.logDirs
+  if (logDirs === undefined)
     return fail('no two of the log directories are of different nodes of one cluster')
-  const foreign = named.find((each) => !roots.some(({ shown }) => shown === each.shown))
-  return fail(`${foreign?.shown} is not of the same cluster as ${roots[0]?.shown}`)
+  const foreign = named.find(
+    (each) => !logDirs.some(({ displayPath }) => displayPath === each.displayPath),
+  )
+  return fail(`${foreign?.displayPath} is not of the same cluster as ${logDirs[0]?.displayPath}`)
 }
 
 /**
@@ -179,7 +184,7 @@ function notesOn(cluster: ClusterPaths, chosen: readonly PartitionReplicas[]): r
   return notes
 }
 
-function isCompared({ path, isOfOtherTopic }: Replica): boolean {
+function isCompared({ path, isOfOtherTopic }: RankedReplica): boolean {
   return path.hasLog && !isOfOtherTopic
 }
 
@@ -205,7 +210,7 @@ function placementOf(found: PartitionReplicas, { layout, nodes }: ClusterPaths):
   const isNamed = (id: number): boolean =>
     nodes.some(
       ({ node }) =>
-        node.nodeId === id && node.absenceOf(found)?.whereabouts.kind !== 'other-directory',
+        node.nodeId === id && node.absenceOf(found)?.location.kind !== 'other-directory',
     )
   return { assigned, missing: absent.filter(isNamed), unnamed: absent.filter((id) => !isNamed(id)) }
 }
@@ -234,7 +239,7 @@ function* statesOf(
     } = replica
     return {
       ...missingReplica(broker, losses.everything),
-      path: path.shown,
+      path: path.displayPath,
       isBest: replica === best && path.hasLog,
       isAssigned: broker === null ? null : (assigned?.includes(broker) ?? null),
       ...(path.hasLog && {
@@ -245,7 +250,7 @@ function* statesOf(
     }
   })
   const replicas = [...present, ...missing.map((id) => missingReplica(id, losses.everything))]
-  const cutOff = best === undefined ? 0n : best.formerEndOffset - best.logEndOffset
+  const cutOff = best === undefined ? 0n : best.expectedEndOffset - best.logEndOffset
   const unreadableOffsets = losses.unreadableOffsets + cutOff
   const same = unreadableOffsets === 0n && replicas.every(({ state }) => state === 'complete')
   return { partition: found.name, same, replicas, unnamedBrokers: unnamed, unreadableOffsets }

@@ -54,8 +54,8 @@ function contentOf(
       return {
         version,
         leaderId: reader.int32(),
-        voters: list(reader, () => leaderVoter(reader, version)),
-        grantingVoters: list(reader, () => leaderVoter(reader, version)),
+        voters: readCompactArray(reader, () => leaderVoter(reader, version)),
+        grantingVoters: readCompactArray(reader, () => leaderVoter(reader, version)),
       }
     case 'SNAPSHOT_HEADER':
       return { version, lastContainedLogTimestamp: reader.int64() }
@@ -64,14 +64,14 @@ function contentOf(
     case 'KRAFT_VERSION':
       return { version, kRaftVersion: reader.int16() }
     case 'KRAFT_VOTERS':
-      return { version, voters: list(reader, () => voter(reader)) }
+      return { version, voters: readCompactArray(reader, () => voter(reader)) }
   }
 }
 
 function leaderVoter(reader: Reader, version: number): Record<string, unknown> {
   const voterId = reader.int32()
   const directory = version >= 1 ? { voterDirectoryId: uuid(reader) } : {}
-  skipTags(reader)
+  skipTaggedFields(reader)
   return { voterId, ...directory }
 }
 
@@ -79,31 +79,31 @@ function voter(reader: Reader): Record<string, unknown> {
   const result = {
     voterId: reader.int32(),
     voterDirectoryId: uuid(reader),
-    endpoints: list(reader, () => endpoint(reader)),
+    endpoints: readCompactArray(reader, () => endpoint(reader)),
     kRaftVersionFeature: feature(reader),
   }
-  skipTags(reader)
+  skipTaggedFields(reader)
   return result
 }
 
 function endpoint(reader: Reader): Record<string, unknown> {
   const result = {
-    name: text(reader),
-    host: text(reader),
+    name: readCompactString(reader),
+    host: readCompactString(reader),
     port: reader.int16() & 0xffff,
   }
-  skipTags(reader)
+  skipTaggedFields(reader)
   return result
 }
 
 function feature(reader: Reader): Record<string, unknown> {
   const result = { minSupportedVersion: reader.int16(), maxSupportedVersion: reader.int16() }
-  skipTags(reader)
+  skipTaggedFields(reader)
   return result
 }
 
 /** Reads a compact array: the count plus 1 as an unsigned varint, then the items. */
-function list<T>(reader: Reader, item: () => T): T[] {
+function readCompactArray<T>(reader: Reader, item: () => T): T[] {
   const count = reader.unsignedVarint() - 1
   if (count > reader.remaining) {
     throw reader.error(
@@ -114,7 +114,7 @@ function list<T>(reader: Reader, item: () => T): T[] {
 }
 
 /** Reads a compact string: the length plus 1 as an unsigned varint, then UTF-8. */
-function text(reader: Reader): string {
+function readCompactString(reader: Reader): string {
   return reader.bytes(reader.unsignedVarint() - 1).toString('utf8')
 }
 
@@ -122,7 +122,7 @@ function uuid(reader: Reader): string {
   return formatUuid(reader.bytes(UUID_BYTES))
 }
 
-function skipTags(reader: Reader): void {
+function skipTaggedFields(reader: Reader): void {
   for (let left = reader.unsignedVarint(); left > 0; left--) {
     reader.unsignedVarint()
     reader.skip(reader.unsignedVarint())

@@ -20,7 +20,7 @@ import {
   type OffsetPosition,
   parseInt32,
   parseInt64,
-  parsePartitionFolder,
+  parsePartitionDir,
   parseProperties,
   type ProducerSnapshotEntry,
   readCheckpoint,
@@ -57,7 +57,7 @@ export type DumpEntry =
    */
   | { readonly kind: 'property'; readonly name: string; readonly value: unknown }
 
-const NO_USE: IndexUse = { slots: 0, used: 0, oddBytes: 0 }
+const NO_SLOTS: IndexUse = { slots: 0, used: 0, oddBytes: 0 }
 
 /**
  * Returns the base offset from an index file's name. Throws InvalidArgumentError if the name has
@@ -80,7 +80,7 @@ export function indexUse(
   path: string,
   kind: 'offset-index' | 'time-index' | 'txn-index',
 ): IndexUse {
-  if (!fs.exists(path)) return NO_USE
+  if (!fs.exists(path)) return NO_SLOTS
   return closeAfter(fs.open(path, 'read'), (file) => {
     const size = file.size()
     const entryBytes = ENTRY_BYTES[kind]
@@ -174,23 +174,32 @@ export function* dumpEntries(
   switch (target.kind) {
     case 'offset-index': {
       const use = indexUse(fs, path, target.kind)
-      for (const entry of shown(offsetEntries(fs, target, limit(use, options)), target, options)) {
+      for (const entry of untilZeroSlot(
+        offsetEntries(fs, target, slotsToRead(use, options)),
+        target,
+        options,
+      )) {
         yield { kind: 'offset', ...entry }
       }
-      if (options.allowOddBytes !== true) requireWhole(use, target)
+      if (options.allowOddBytes !== true) requireWholeEntries(use, target)
       return
     }
     case 'time-index': {
       const use = indexUse(fs, path, target.kind)
-      for (const entry of shown(timeEntries(fs, target, limit(use, options)), target, options)) {
+      for (const entry of untilZeroSlot(
+        timeEntries(fs, target, slotsToRead(use, options)),
+        target,
+        options,
+      )) {
         yield { kind: 'time', ...entry }
       }
-      if (options.allowOddBytes !== true) requireWhole(use, target)
+      if (options.allowOddBytes !== true) requireWholeEntries(use, target)
       return
     }
     case 'txn-index':
       for (const entry of txnEntries(fs, target)) yield { kind: 'txn', ...entry }
-      if (options.allowOddBytes !== true) requireWhole(indexUse(fs, path, target.kind), target)
+      if (options.allowOddBytes !== true)
+        requireWholeEntries(indexUse(fs, path, target.kind), target)
       return
     case 'snapshot':
       for (const entry of readSnapshotFile(fs, path)) yield { kind: 'producer', ...entry }
@@ -202,8 +211,8 @@ export function* dumpEntries(
       yield { kind: 'topic', ...readPartitionMetadata(fs, path) }
       return
     case 'offset-checkpoint':
-      for (const [folder, offset] of readOffsetCheckpoint(fs, path)) {
-        const { topic, partition } = parsePartitionFolder(folder) ?? { topic: folder, partition: 0 }
+      for (const [dirName, offset] of readOffsetCheckpoint(fs, path)) {
+        const { topic, partition } = parsePartitionDir(dirName) ?? { topic: dirName, partition: 0 }
         yield { kind: 'checkpoint', topic, partition, offset }
       }
       return
@@ -216,7 +225,7 @@ export function* dumpEntries(
   }
 }
 
-function limit(use: IndexUse, options: EntryDumpOptions): number {
+function slotsToRead(use: IndexUse, options: EntryDumpOptions): number {
   return options.asKafka ? use.slots : use.used
 }
 
@@ -224,7 +233,7 @@ function limit(use: IndexUse, options: EntryDumpOptions): number {
  * With `asKafka`, ends the entries where kafka-dump-log.sh does: at a slot after the first that
  * holds the base offset, as a zeroed slot does.
  */
-function* shown<T extends { readonly offset: bigint }>(
+function* untilZeroSlot<T extends { readonly offset: bigint }>(
   entries: Iterable<T>,
   target: DumpTarget,
   options: EntryDumpOptions,
@@ -237,7 +246,7 @@ function* shown<T extends { readonly offset: bigint }>(
   }
 }
 
-function requireWhole(use: IndexUse, target: DumpTarget): void {
+function requireWholeEntries(use: IndexUse, target: DumpTarget): void {
   if (use.oddBytes === 0) return
   throw new CorruptIndexError(`${use.oddBytes} bytes after the last entry are not a whole entry`, {
     file: target.path,

@@ -12,14 +12,14 @@ import {
   StorageIoError,
 } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
+import { type FileSystem, parseFileName, parsePartitionDir } from '../../storage/index.ts'
 import type { IndexType } from '../../sources/locate/segment-index.ts'
 import { dumpEntries, indexUse } from './entries.ts'
 import type { DumpFormat, DumpFormatOptions, DumpText } from './format.ts'
 import { checkIndexes } from '../verify/indexes.ts'
 import { segmentIndexes } from './index-entries.ts'
 import { dumpLog } from './log.ts'
-import { segmentFiles } from '../../sources/locate/segment-files.ts'
+import { segmentPaths } from '../../sources/locate/segment-files.ts'
 import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
 import type { FileRange } from './range.ts'
 import { type DumpPause, withDecoded } from './decoding.ts'
@@ -29,10 +29,10 @@ import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
  * Returns the topic whose records a file holds. A KRaft snapshot belongs to the metadata topic. Any
  * other file takes the topic from the name of its directory.
  */
-export function topicOf(target: DumpTarget): string {
+export function topicOfFile(target: DumpTarget): string {
   if (target.kind === 'kraft-snapshot') return METADATA_TOPIC
-  const folder = basename(dirname(resolve(target.path)))
-  return parsePartitionFolder(folder)?.topic ?? folder
+  const dirName = basename(dirname(resolve(target.path)))
+  return parsePartitionDir(dirName)?.topic ?? dirName
 }
 
 export function hasBatches({ kind }: DumpTarget): boolean {
@@ -109,7 +109,7 @@ export function* dumpPieces(
     if (hasBatches(target)) {
       yield* dumpBatches(fs, target, format, options)
     } else {
-      yield* dumpOthers(fs, target, format, options)
+      yield* dumpEntryFile(fs, target, format, options)
     }
   } catch (error) {
     if (!isDataError(error) || error instanceof StorageIoError) throw error
@@ -147,12 +147,15 @@ function* dumpBatches(
     }
     count++
     try {
-      const shown = recordDecoder === undefined ? item : yield* withDecoded(item, recordDecoder)
-      for (const piece of format.batch(shown, target, options)) yield text(piece)
+      const decodedItem =
+        recordDecoder === undefined ? item : yield* withDecoded(item, recordDecoder)
+      for (const piece of format.batch(decodedItem, target, options)) yield text(piece)
     } catch (error) {
       if (!isDataError(error)) throw error
       if (skipDamaged && !asKafka) {
-        yield* shallow(format.batch({ ...item, valid: false }, target, { ...options, deep: false }))
+        yield* textPieces(
+          format.batch({ ...item, valid: false }, target, { ...options, deep: false }),
+        )
       }
       // If the batch has a wrong checksum, `dumpLog` reports that next, and it explains this error
       // too. Without `skipDamaged` the dump ends before that report, so the error is reported here
@@ -168,11 +171,11 @@ function* dumpBatches(
   if (count === 0 && options.range === undefined) yield text(format.empty(target))
 }
 
-function* shallow(pieces: Iterable<DumpText>): Generator<DumpPiece, void, void> {
+function* textPieces(pieces: Iterable<DumpText>): Generator<DumpPiece, void, void> {
   for (const piece of pieces) yield text(piece)
 }
 
-function* dumpOthers(
+function* dumpEntryFile(
   fs: FileSystem,
   target: DumpTarget,
   format: DumpFormat,
@@ -199,7 +202,7 @@ function* indexProblems(fs: FileSystem, target: DumpTarget): Generator<DumpPiece
   const type = INDEX_TYPE[target.kind]
   const name = parseFileName(target.name)
   if (type === undefined || name?.baseOffset === undefined) return
-  const segment = segmentFiles(dirname(target.path), name.baseOffset, name.suffix)
+  const segment = segmentPaths(dirname(target.path), name.baseOffset, name.suffix)
   if (!fs.exists(segment.log)) return
   const { problems } = checkIndexes(fs, segment, segmentIndexes(fs, segment, [type]))
   for (const { file, message } of problems) {

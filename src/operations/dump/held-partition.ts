@@ -6,7 +6,7 @@
  */
 import { KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
+import { PinnedTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
 import {
   type ListedPartition,
   PartitionDeletedError,
@@ -26,7 +26,7 @@ export interface DumpFailure {
   readonly error: unknown
 }
 
-export type Dumped = DumpPiece | DumpFailure
+export type DumpEvent = DumpPiece | DumpFailure
 
 /**
  * A part of a partition that is dumped as a unit: one file, or the files of one segment. `name` is
@@ -34,22 +34,22 @@ export type Dumped = DumpPiece | DumpFailure
  */
 export interface DumpItem {
   readonly name: string
-  readonly pieces: () => Iterable<Dumped>
+  readonly pieces: () => Iterable<DumpEvent>
   /**
    * Repeats the dump to confirm a problem, and its text is discarded. If this is absent, the item
    * has confirmed its problems itself.
    */
-  readonly again?: () => Iterable<Dumped>
+  readonly reread?: () => Iterable<DumpEvent>
 }
 
 /** A resolved path, or the path as a string if it has not been resolved. */
-type Target = string | ResolvedPath
+type LogPath = string | ResolvedPath
 
 /**
  * Records the present topic id in each partition at a path, so that a topic that is later replaced
  * under the same name is noticed.
  */
-export function withTopicIds(path: Target): Target {
+export function pathWithTopicIds(path: LogPath): LogPath {
   if (typeof path === 'string' || path.kind === 'file') return path
   if (path.kind === 'partition') return withTopicId(path)
   return { ...path, partitions: path.partitions.map(withTopicId) }
@@ -58,17 +58,17 @@ export function withTopicIds(path: Target): Target {
 /**
  * Returns the object that pins the files of all partitions at these paths. The caller closes it.
  */
-export function heldPartitionsOf(paths: readonly Target[]): HeldTopics {
-  return HeldTopics.of(
+export function pinnedPartitionsOf(paths: readonly LogPath[]): PinnedTopics {
+  return PinnedTopics.of(
     paths.flatMap((path) =>
       typeof path === 'string' || path.kind === 'file' ? [] : partitionsAt(path),
     ),
   )
 }
 
-interface HeldDump {
+interface PinnedDump {
   readonly source: Source
-  readonly held: HeldTopics
+  readonly pinned: PinnedTopics
   readonly partition: PartitionPath
   readonly needed?: NeededFiles
 }
@@ -80,36 +80,36 @@ interface HeldDump {
  * ends, and the source records an omission, which marks the output as incomplete
  * (sources/omission.ts).
  */
-export function* dumpHeld(
-  { source, held, partition, needed }: HeldDump,
+export function* dumpPinned(
+  { source, pinned, partition, needed }: PinnedDump,
   itemsOf: (listed: ListedPartition) => readonly DumpItem[],
-): Generator<Dumped, void, void> {
+): Generator<DumpEvent, void, void> {
   try {
-    const listed = held.begin(partition, needed)
+    const listed = pinned.begin(partition, needed)
     const { fs } = listed
-    for (const { name, pieces, again } of itemsOf(listed)) {
+    for (const { name, pieces, reread } of itemsOf(listed)) {
       let confirmed: ReadonlySet<string> | undefined
       for (const piece of orFailure(pieces)) {
-        const isInDoubt = piece.kind === 'problem' && again && fs.hasChangedAmong([name])
-        if (isInDoubt && !(confirmed ??= problemsOf(again)).has(keyOf(piece))) continue
+        const isInDoubt = piece.kind === 'problem' && reread && fs.hasChangedAmong([name])
+        if (isInDoubt && !(confirmed ??= problemsOf(reread)).has(keyOf(piece))) continue
         if (piece.kind !== 'problem' || !fs.isOutdated) yield piece
       }
       if (fs.isOutdated) break
     }
-    const text = `a broker has changed ${partition.shown} while it was read; its later files are left out`
+    const text = `a broker has changed ${partition.displayPath} while it was read; its later files are left out`
     if (fs.isOutdated) source.omissions.add({ cause: 'overtaken', text })
   } catch (error) {
     // A topic that was created after the dump began is not part of it, even if it has the same
     // name. A replaced topic therefore counts as deleted.
     const isGone = error instanceof PartitionDeletedError || error instanceof TopicReplacedError
     if (isGone)
-      held.reportDeleted(partition, new PartitionDeletedError(partition), source.omissions)
+      pinned.reportDeleted(partition, new PartitionDeletedError(partition), source.omissions)
     else yield { kind: 'problem', error }
   }
-  held.release(partition)
+  pinned.release(partition)
 }
 
-function problemsOf(pieces: () => Iterable<Dumped>): ReadonlySet<string> {
+function problemsOf(pieces: () => Iterable<DumpEvent>): ReadonlySet<string> {
   const keys = new Set<string>()
   for (const piece of orFailure(pieces)) if (piece.kind === 'problem') keys.add(keyOf(piece))
   return keys

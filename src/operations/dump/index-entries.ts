@@ -15,7 +15,7 @@ import {
   type SegmentIndex,
 } from '../../sources/locate/segment-index.ts'
 import { indexUse, offsetEntries, timeEntries, txnEntries } from './entries.ts'
-import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
+import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
 
 const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } as const
 
@@ -25,7 +25,7 @@ const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } a
  */
 export function segmentIndexes(
   fs: FileSystem,
-  segment: SegmentFiles,
+  segment: SegmentPaths,
   types: readonly IndexType[] = INDEX_TYPES,
 ): SegmentIndex[] {
   const paths = { offset: segment.offsetIndex, time: segment.timeIndex, txn: segment.txnIndex }
@@ -56,12 +56,12 @@ export function segmentEntries(fs: FileSystem, indexes: readonly SegmentIndex[])
     indexes.find((index) => index.type === type)
   const [offset, time, txn] = [of('offset'), of('time'), of('txn')]
   return {
-    offset: offset === undefined ? none() : offsetEntries(fs, offset.target, offset.use.used),
-    time: time === undefined ? none() : timeEntries(fs, time.target, time.use.used),
-    txn: txn === undefined ? none() : txnEntries(fs, txn.target),
+    offset: offset === undefined ? noEntries() : offsetEntries(fs, offset.target, offset.use.used),
+    time: time === undefined ? noEntries() : timeEntries(fs, time.target, time.use.used),
+    txn: txn === undefined ? noEntries() : txnEntries(fs, txn.target),
   }
 }
 
-function* none(): Generator<never, void, void> {
+function* noEntries(): Generator<never, void, void> {
   // An index that was not selected has no entries.
 }

@@ -45,17 +45,17 @@ export interface MappedSegment {
  * @param cells the number of cells into which the log is divided
  */
 export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: number): IndexMap {
-  const byIndex = mapRows(rows(), logBytes, cells, (_, indexed) => indexed)
+  const byIndex = mapRows(rows(), logBytes, cells, (_, indexedPosition) => indexedPosition)
   if (byIndex.widestGapBytes <= byIndex.cellBytes) return byIndex
   const batches = headers()
   let position = 0
   let batch: Batch | undefined
-  const positionOf = (offset: bigint, indexed: number): number => {
+  const positionOf = (offset: bigint, indexedPosition: number): number => {
     while (batch === undefined || batch.lastOffset < offset) {
       position += batch?.sizeInBytes ?? 0
       batch = ifIntact(() => batches.next().value ?? undefined)
       // The headers have ended or are damaged, so only the offset index can give a later position.
-      if (batch === undefined) return Math.max(position, indexed)
+      if (batch === undefined) return Math.max(position, indexedPosition)
     }
     return position
   }
@@ -76,7 +76,7 @@ function mapRows(
   rows: Iterable<IndexRow>,
   logBytes: number,
   cells: number,
-  positionOf: (offset: bigint, indexed: number) => number,
+  positionOf: (offset: bigint, indexedPosition: number) => number,
 ): IndexMap {
   const counts = {
     offset: new Array<number>(cells).fill(0),

@@ -27,7 +27,7 @@ import {
 import type { BatchClaim } from '../../sources/scan/false-offsets.ts'
 import {
   claimOf,
-  type BatchPlace,
+  type BatchEndPosition,
   HeaderCheck,
   type OffsetProblem,
   type Predecessor,
@@ -136,7 +136,7 @@ export function* dumpLog(
   const unprovenIn = (event: DamagedBatch | UnreadableRange): Iterable<Batch> =>
     options.unproven === true ? unprovenBatches(file, event) : []
   const segment = offsetOfFileName(basename(path))
-  const check =
+  const headerCheck =
     options.unproven === true &&
     options.isBaseGuessed !== true &&
     segment !== undefined &&
@@ -190,7 +190,7 @@ export function* dumpLog(
         const claim = claimOf(batch)
         const problem =
           rangeCheck?.offsetProblemOrDoubt(claim, place, before) ??
-          (claim.lastOffset >= range.endOffset ? grownProblem(fs, path, claim) : undefined)
+          (claim.lastOffset >= range.endOffset ? nextSegmentOverlap(fs, path, claim) : undefined)
         if (problem !== undefined) {
           yield {
             kind: 'damage',
@@ -199,7 +199,7 @@ export function* dumpLog(
           if (!skipDamaged) return
           if (problem.kind !== 'doubt') {
             const whole = walk.whole(batch)
-            const misplaced = misplacementOf(check, whole, place, before)
+            const misplaced = misplacementOf(headerCheck, whole, place, before)
             if (misplaced !== undefined)
               yield {
                 kind: 'batch',
@@ -222,20 +222,28 @@ export function* dumpLog(
       if (codec === undefined && (kind === 'batch' || showInvalid)) {
         const needsAll = options.whole || (batch instanceof LegacyBatch && batch.isCompressed)
         const valid = kind === 'batch' || (event.problem.kind === 'magic' && walk.isIntact(batch))
-        const shown = needsAll ? walk.whole(batch) : batch
+        const dumpedBatch = needsAll ? walk.whole(batch) : batch
         const place = { segment: segment ?? 0n, end: walk.position }
         const before = {
           nextOffset: nextOffset ?? place.segment,
           isAdjacent: position === nextPosition,
         }
-        const misplaced = kind === 'batch' ? misplacementOf(check, shown, place, before) : undefined
+        const misplaced =
+          kind === 'batch' ? misplacementOf(headerCheck, dumpedBatch, place, before) : undefined
         if (misplaced !== undefined) {
-          yield { kind: 'batch', position, batch: shown, valid, unproven: shown, misplaced }
+          yield {
+            kind: 'batch',
+            position,
+            batch: dumpedBatch,
+            valid,
+            unproven: dumpedBatch,
+            misplaced,
+          }
           continue
         }
-        if (kind === 'batch') [nextOffset, nextPosition] = [shown.lastOffset + 1n, place.end]
+        if (kind === 'batch') [nextOffset, nextPosition] = [dumpedBatch.lastOffset + 1n, place.end]
         const [unproven] = kind === 'damaged' && !valid ? unprovenIn(event) : []
-        yield { kind: 'batch', position, batch: shown, valid, unproven }
+        yield { kind: 'batch', position, batch: dumpedBatch, valid, unproven }
       }
       const error = codec ?? (kind === 'damaged' ? event.problem.error : undefined)
       if (error === undefined) continue
@@ -243,7 +251,7 @@ export function* dumpLog(
       if (!showInvalid && !skipDamaged) return
     }
   } finally {
-    check?.close()
+    headerCheck?.close()
     rangeCheck?.close()
     walk.close()
     file.close()
@@ -257,7 +265,7 @@ export function* dumpLog(
 function misplacementOf(
   check: HeaderCheck | undefined,
   batch: Batch,
-  place: BatchPlace,
+  place: BatchEndPosition,
   before: Predecessor,
 ): string | undefined {
   if (check === undefined || batch.isControl) return undefined
@@ -295,7 +303,7 @@ function codecProblem(batch: Batch): UnsupportedCompressionError | undefined {
  * Damage may have raised them beyond the range, and only the next segment's base offset shows that.
  * The check is made only in a directory with leader epochs, which marks it as a writer's directory.
  */
-function grownProblem(
+function nextSegmentOverlap(
   fs: FileSystem,
   path: string,
   { baseOffset, lastOffset }: BatchClaim,

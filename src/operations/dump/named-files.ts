@@ -15,18 +15,18 @@ import { originOf } from '../../storage/index.ts'
  * file had none. The result is only for printing, because its path may not be one that can be
  * opened.
  */
-export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
-  const { looseFile, isJoined } = originOf(source.fs, target.path)
-  if (looseFile === undefined && !isJoined) return target
-  const path = source.shown(target.path)
-  const baseOffset = looseFile?.hasOffset === false ? undefined : target.baseOffset
+export function displayTarget(source: Source, target: DumpTarget): DumpTarget {
+  const { standaloneFile, isJoined } = originOf(source.fs, target.path)
+  if (standaloneFile === undefined && !isJoined) return target
+  const path = source.toDisplayText(target.path)
+  const baseOffset = standaloneFile?.hasOffset === false ? undefined : target.baseOffset
   return { path, name: basename(path), kind: target.kind, baseOffset }
 }
 
 /** Wraps a format so that it prints the {@link displayTarget} of each file. */
-export function namedFormat(source: Source, format: DumpFormat): DumpFormat {
+export function withDisplayPaths(source: Source, format: DumpFormat): DumpFormat {
   if (source.mounts === undefined) return format
-  const named = memoized((target: DumpTarget) => namedTarget(source, target))
+  const named = memoized((target: DumpTarget) => displayTarget(source, target))
   return {
     begin: (target) => format.begin(named(target)),
     batch: (item, target, options) => format.batch(item, named(target), options),

@@ -8,11 +8,11 @@ import type { Batch } from '../../records/batch.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
 import { mayBeInTime, type TimeRange } from '../../sources/read/time-range.ts'
 import { PartitionWalk } from '../../sources/scan/partition-walk.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
 
 /**
  * The range of offsets and times that the user asks for. The starts are included, and the ends are
@@ -62,8 +62,8 @@ export class RangeSearch {
     this.#dir = dir
     this.#range = range
     const bases = targets.flatMap((target) => segmentBaseOf(target) ?? [])
-    const reader = (): RecordReader =>
-      new RecordReader(logPlace({ fs, dir }), {
+    const reader = (): ListingReader =>
+      new ListingReader(logPlace({ fs, dir }), {
         segment: bases.length === 1 ? bases[0] : undefined,
       })
     const { startAt, startTimestamp } = range
@@ -140,7 +140,7 @@ export function isCutOff(
   maxBytes: number,
 ): boolean {
   let end = range.position
-  for (const batch of believedHeaders(fs, path, () => range.position)) {
+  for (const batch of uncheckedHeaders(fs, path, () => range.position)) {
     end += batch.sizeInBytes
     if (end > maxBytes && batch.lastOffset >= range.startOffset && mayBeInTime(batch, range))
       return true

@@ -9,8 +9,8 @@ import type { FileSystem } from '../../storage/index.ts'
 import {
   findSegments,
   mapPaths,
-  type SegmentFiles,
-  segmentsIn,
+  type SegmentPaths,
+  segmentPathsIn,
 } from '../../sources/locate/segment-files.ts'
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
@@ -19,20 +19,20 @@ import { dumpEntries } from './entries.ts'
 import { dumpFile, type DumpPiece } from './file.ts'
 import type { DumpFormat } from './format.ts'
 import { segmentEntries, segmentIndexes } from './index-entries.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
 import { type IndexMap, mapIndexes } from './index-map.ts'
 import { type IndexRow, indexRows } from './index-rows.ts'
 import {
-  type Dumped,
-  dumpHeld,
+  type DumpEvent,
+  dumpPinned,
   type DumpItem,
-  heldPartitionsOf,
+  pinnedPartitionsOf,
   orFailure,
 } from './held-partition.ts'
-import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/resolve-path.ts'
+import { type ResolvedPath, resolvePath, toDisplayText } from '../../sources/locate/resolve-path.ts'
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
 import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
-import { namedFormat, namedTarget } from './named-files.ts'
+import { withDisplayPaths, displayTarget } from './named-files.ts'
 import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'
 
@@ -78,33 +78,33 @@ export interface IndexDumpOptions {
 export function* dumpIndexes(
   source: Source,
   options: IndexDumpOptions,
-  render: (dump: IndexDump) => Iterable<Dumped>,
-): Generator<Dumped, void, void> {
+  render: (dump: IndexDump) => Iterable<DumpEvent>,
+): Generator<DumpEvent, void, void> {
   const { fs, logTargets } = source
-  const held = heldPartitionsOf(logTargets)
-  const dumpOf = (on: FileSystem, files: SegmentFiles): IndexDump =>
+  const pinned = pinnedPartitionsOf(logTargets)
+  const dumpOf = (segmentFs: FileSystem, files: SegmentPaths): IndexDump =>
     indexDumpOf(
-      on,
-      mapPaths(files, (each) => shownOn(fs, each)),
+      segmentFs,
+      mapPaths(files, (each) => toDisplayText(fs, each)),
       options,
     )
-  const renderNamed = (dump: IndexDump): Iterable<Dumped> =>
-    render(source.mounts === undefined ? dump : namedDump(source, dump))
-  function* ofPath(target: string | ResolvedPath): Generator<Dumped, void, void> {
+  const renderNamed = (dump: IndexDump): Iterable<DumpEvent> =>
+    render(source.mounts === undefined ? dump : withDisplayNames(source, dump))
+  function* dumpPath(target: string | ResolvedPath): Generator<DumpEvent, void, void> {
     const found = typeof target === 'string' ? ifIntact(() => resolvePath(target, fs)) : target
-    const path = typeof target === 'string' ? target : target.shown
+    const path = typeof target === 'string' ? target : target.displayPath
     const partitions = found === undefined || found.kind === 'file' ? [] : partitionsAt(found)
     if (partitions.some(({ hasLog }) => hasLog)) {
       for (const partition of partitions)
-        yield* dumpHeld({ source, held, partition }, segmentsToDump(dumpOf, renderNamed))
+        yield* dumpPinned({ source, pinned, partition }, segmentsToDump(dumpOf, renderNamed))
     } else
       for (const files of findSegments(fs, path))
         yield* orFailure(() => renderNamed(dumpOf(fs, files)))
   }
   try {
-    for (const path of logTargets) yield* orFailure(() => ofPath(path))
+    for (const path of logTargets) yield* orFailure(() => dumpPath(path))
   } finally {
-    held.close()
+    pinned.close()
   }
   // The survey records which logs the named paths lack, as omissions that mark the output as
   // incomplete (sources/omission.ts). A path that cannot be resolved was already reported above.
@@ -115,22 +115,22 @@ export function* dumpIndexes(
  * Returns the dump with the paths as the user gave them, in place of the paths under which streams,
  * archives and buckets are mounted.
  */
-function namedDump(source: Source, dump: IndexDump): IndexDump {
+function withDisplayNames(source: Source, dump: IndexDump): IndexDump {
   const { log, indexes, check } = dump
   return {
     ...dump,
-    log: source.shown(log),
-    indexes: indexes.map((index) => ({ ...index, target: namedTarget(source, index.target) })),
+    log: source.toDisplayText(log),
+    indexes: indexes.map((index) => ({ ...index, target: displayTarget(source, index.target) })),
     check: check && {
       ...check,
       problems: check.problems.map((each) => ({
         ...each,
-        file: source.shown(each.file),
-        message: source.shown(each.message),
+        file: source.toDisplayText(each.file),
+        message: source.toDisplayText(each.message),
       })),
     },
     entries: (index) => dump.entries(indexes.find(({ type }) => type === index.type) ?? index),
-    asKafka: (format) => dump.asKafka(namedFormat(source, format)),
+    asKafka: (format) => dump.asKafka(withDisplayPaths(source, format)),
   }
 }
 
@@ -140,11 +140,11 @@ function namedDump(source: Source, dump: IndexDump): IndexDump {
  * checked again before it is rendered.
  */
 function segmentsToDump(
-  dumpOf: (fs: FileSystem, files: SegmentFiles) => IndexDump,
-  render: (dump: IndexDump) => Iterable<Dumped>,
+  dumpOf: (fs: FileSystem, files: SegmentPaths) => IndexDump,
+  render: (dump: IndexDump) => Iterable<DumpEvent>,
 ): (listed: ListedPartition) => readonly DumpItem[] {
-  return ({ fs, shown }) =>
-    segmentsIn(fs, shown).map((files) => ({
+  return ({ fs, displayPath }) =>
+    segmentPathsIn(fs, displayPath).map((files) => ({
       name: basename(files.log),
       pieces: () => {
         const dump = dumpOf(fs, files)
@@ -159,7 +159,7 @@ function segmentsToDump(
 /** Describes the indexes of one segment, and checks them at once if `check` is set. */
 export function indexDumpOf(
   fs: FileSystem,
-  segment: SegmentFiles,
+  segment: SegmentPaths,
   { types, check }: IndexDumpOptions,
 ): IndexDump {
   const indexes = segmentIndexes(fs, segment, types)
@@ -177,13 +177,13 @@ export function indexDumpOf(
     map(cells) {
       // The map uses the offset index even if the user has not selected it. That only saves reading
       // the batches, so a failure to open it is ignored.
-      const hidden = types.includes('offset')
+      const unselected = types.includes('offset')
         ? []
         : (bestEffort(() => segmentIndexes(fs, segment, ['offset'])) ?? [])
       const mapped = {
         logBytes: usedBytes(),
-        rows: () => indexRows(segmentEntries(fs, [...indexes, ...hidden])),
-        headers: () => believedHeaders(fs, segment.log),
+        rows: () => indexRows(segmentEntries(fs, [...indexes, ...unselected])),
+        headers: () => uncheckedHeaders(fs, segment.log),
       }
       return mapIndexes(mapped, cells)
     },

@@ -7,18 +7,22 @@
  */
 import { dirname, resolve } from 'node:path'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
-import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
-import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
+import { logDirOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
+import {
+  type DumpTarget,
+  dumpTargetsIn,
+  requireDumpTarget,
+} from '../../sources/locate/file-target.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { type DecoderChoice, withDecoder } from '../../sources/read/decoder-choice.ts'
-import { dumpPieces, type FileDumpOptions, hasBatches, topicOf } from './file.ts'
+import { dumpPieces, type FileDumpOptions, hasBatches, topicOfFile } from './file.ts'
 import type { DumpFormat } from './format.ts'
 import {
-  type Dumped,
-  dumpHeld,
-  heldPartitionsOf,
+  type DumpEvent,
+  dumpPinned,
+  pinnedPartitionsOf,
   orFailure,
-  withTopicIds,
+  pathWithTopicIds,
 } from './held-partition.ts'
 import {
   type PartitionPath,
@@ -27,9 +31,9 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import type { NeededFiles } from '../../sources/locate/held-topics.ts'
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
-import { HeldFiles } from '../../sources/scan/held-files.ts'
+import { PinnedFiles } from '../../sources/scan/held-files.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { namedFormat, namedTarget } from './named-files.ts'
+import { withDisplayPaths, displayTarget } from './named-files.ts'
 import { type DumpRange, isCutOff, RangeSearch } from './range.ts'
 import type { DecodersOf } from '../../formats/decode/decoding.ts'
 import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
@@ -40,7 +44,7 @@ import { readOrOmit } from '../../sources/omission.ts'
 
 export interface SourceDumpOptions extends Omit<
   FileDumpOptions,
-  'isBeingWritten' | keyof PartOptions
+  'isBeingWritten' | keyof PerFileOptions
 > {
   readonly decoder: DecoderChoice
   readonly decodersOf?: DecodersOf | undefined
@@ -54,8 +58,8 @@ export interface SourceDumpOptions extends Omit<
 }
 
 /** The options that differ from file to file. */
-type PartOptions = Pick<FileDumpOptions, 'range' | 'recordDecoder'>
-type FilePieces = (target: DumpTarget, part?: PartOptions) => Generator<Dumped, void, void>
+type PerFileOptions = Pick<FileDumpOptions, 'range' | 'recordDecoder'>
+type FilePieces = (target: DumpTarget, part?: PerFileOptions) => Generator<DumpEvent, void, void>
 
 /**
  * The files to dump from one directory, and the search that locates the range in them. `search` is
@@ -74,29 +78,29 @@ export function* dumpSource(
   source: Source,
   format: DumpFormat,
   { decoder, decodersOf, range, separator, ...options }: SourceDumpOptions,
-): Generator<Dumped, void, void> {
+): Generator<DumpEvent, void, void> {
   const { fs } = source
-  const logTargets = source.logTargets.map(withTopicIds)
-  const held = heldPartitionsOf(logTargets)
-  const namedFiles = new HeldFiles(fs)
-  let count = 0
+  const logTargets = source.logTargets.map(pathWithTopicIds)
+  const pinned = pinnedPartitionsOf(logTargets)
+  const namedFiles = new PinnedFiles(fs)
+  let dumpedFileCount = 0
   /** Whether `maxBytes` has cut off a file that has more batches in the range. */
   let isLimited = false
   /**
    * For each partition directory, the lowest offset at which a lost record could have been in the
    * range.
    */
-  const starts = new Map<string, bigint>()
+  const lossesFromByDir = new Map<string, bigint>()
   function* pieces(
-    on: FileSystem,
+    fileFs: FileSystem,
     target: DumpTarget,
-    part: PartOptions = {},
-  ): Generator<Dumped, void, void> {
-    const folder = dirname(resolve(target.path))
-    const isBeingWritten = hasLiveWriter(fs, folder, dataRootOf(fs, folder))
-    const named = namedTarget(source, target)
-    const encodings = withDecoder(options.encodings, decoder, topicOf(named))
-    const all = dumpPieces(on, target, namedFormat(source, format), {
+    part: PerFileOptions = {},
+  ): Generator<DumpEvent, void, void> {
+    const partitionDir = dirname(resolve(target.path))
+    const isBeingWritten = hasLiveWriter(fs, partitionDir, logDirOf(fs, partitionDir))
+    const named = displayTarget(source, target)
+    const encodings = withDecoder(options.encodings, decoder, topicOfFile(named))
+    const all = dumpPieces(fileFs, target, withDisplayPaths(source, format), {
       ...options,
       ...part,
       encodings,
@@ -108,12 +112,13 @@ export function* dumpSource(
       // the range, and is left out.
       const first = range === undefined ? [] : [all.next().value, all.next().value]
       if (first.includes(undefined)) return
-      if (count++ > 0) yield { kind: 'text', text: separator }
+      if (dumpedFileCount++ > 0) yield { kind: 'text', text: separator }
       for (const part of [first, all]) {
         for (const piece of part) {
           // Zeros at the end of a preallocated segment are unused space, and not damage.
           const space =
-            piece?.kind === 'problem' && findUnusedSpace({ fs: on, dir: folder }, piece.error)
+            piece?.kind === 'problem' &&
+            findUnusedSpace({ fs: fileFs, dir: partitionDir }, piece.error)
           if (space) {
             if (space.note !== undefined) source.note(space.note)
           } else if (piece !== undefined) yield piece
@@ -127,13 +132,13 @@ export function* dumpSource(
     return { targets, search: range && new RangeSearch(fs, dir, targets, range) }
   }
   const planOfListing = weaklyMemoized((listed: ListedPartition) =>
-    planOf(listed, dumpTargetsIn(listed.fs, listed.shown)),
+    planOf(listed, dumpTargetsIn(listed.fs, listed.displayPath)),
   )
   function piecesIn(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
-    if (search !== undefined) starts.set(partition.dir, search.lossesFrom)
+    if (search !== undefined) lossesFromByDir.set(partition.dir, search.lossesFrom)
     const recordDecoder =
-      decodersOf && new RecordDecoder(partition, decodersOf({ folder: partition }))
-    return function* (target, part): Generator<Dumped, void, void> {
+      decodersOf && new RecordDecoder(partition, decodersOf({ partitionDir: partition }))
+    return function* (target, part): Generator<DumpEvent, void, void> {
       // The offsets in a KRaft snapshot are not those of the log beside it.
       if (search !== undefined && target.kind !== 'log' && targets.length > 1) return
       const found = hasBatches(target) ? search?.rangeIn(target) : undefined
@@ -150,55 +155,55 @@ export function* dumpSource(
     if (search === undefined) return [...listed.fs.filesOf({}), ...targets.map(({ name }) => name)]
     return listed.fs.filesOf({ from: search.lossesFrom, to: range?.endOffset })
   }
-  function* ofPath(path: string | ResolvedPath): Generator<Dumped, void, void> {
+  function* dumpPath(path: string | ResolvedPath): Generator<DumpEvent, void, void> {
     const found = typeof path === 'string' ? resolvePath(path, fs) : path
     if (found.kind === 'file') {
-      const target = needDumpTarget(found)
+      const target = requireDumpTarget(found)
       if (range !== undefined && !hasBatches(target))
-        source.note(`${found.shown} is left out, because a range selects only batches`)
+        source.note(`${found.displayPath} is left out, because a range selects only batches`)
       const partition = { ...found.partition, fs: namedFiles }
       return yield* piecesIn(partition, planOf(partition, [target]))(target)
     }
-    const before = count
+    const before = dumpedFileCount
     const partitions = found.kind === 'partition' ? [found] : found.partitions
     if (found.kind === 'data-root' && range === undefined)
-      for (const target of dumpTargetsIn(fs, found.shown))
+      for (const target of dumpTargetsIn(fs, found.displayPath))
         yield* orFailure(() => pieces(fs, target))
     for (const partition of partitions)
-      yield* dumpHeld({ source, held, partition, needed }, (listed) => {
+      yield* dumpPinned({ source, pinned, partition, needed }, (listed) => {
         const plan = planOfListing(listed)
         const piecesOf = piecesIn(listed, plan)
         return plan.targets.map((target) => ({
           name: target.name,
           pieces: () => piecesOf(target),
-          again: () => piecesOf(target, { recordDecoder: undefined }),
+          reread: () => piecesOf(target, { recordDecoder: undefined }),
         }))
       })
-    if (count === before && partitions.every(({ hasLog }) => !hasLog))
-      throw new NotAPartitionError(`${found.shown} holds no file that can be dumped`, {
-        file: found.shown,
+    if (dumpedFileCount === before && partitions.every(({ hasLog }) => !hasLog))
+      throw new NotAPartitionError(`${found.displayPath} holds no file that can be dumped`, {
+        file: found.displayPath,
       })
   }
   let hasProblem = false
   try {
-    namedFiles.hold(
+    namedFiles.pin(
       logTargets.flatMap((it) => (typeof it !== 'string' && it.kind === 'file' ? it.path : [])),
     )
     for (const path of logTargets) {
-      for (const piece of orFailure(() => ofPath(path))) {
+      for (const piece of orFailure(() => dumpPath(path))) {
         hasProblem ||= piece.kind === 'problem'
         yield piece
       }
     }
   } finally {
-    held.close()
+    pinned.close()
     namedFiles.release()
   }
   if (isLimited) {
     source.note(
       'batches of this range lie beyond --max-bytes, which counts from the start of each file; --until-offset limits a range',
     )
-  } else if (range !== undefined && count === 0 && !hasProblem)
+  } else if (range !== undefined && dumpedFileCount === 0 && !hasProblem)
     source.note('no batch is in this range')
   // The survey records which files the named paths lack. A path that cannot be resolved was already
   // reported above.
@@ -207,6 +212,6 @@ export function* dumpSource(
   for (const found of chosen ?? [])
     for (const each of found.kind === 'file' ? [] : partitionsAt(found))
       reportMissing(source.omissions, each, (missing) =>
-        missing.within({ from: starts.get(each.dir), to: range?.endOffset }),
+        missing.within({ from: lossesFromByDir.get(each.dir), to: range?.endOffset }),
       )
 }

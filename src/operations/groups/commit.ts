@@ -66,7 +66,7 @@ export function commitOffsets(
       },
     )
     const { opening, notes } = appendLosses(home)
-    const writing = {
+    const writerOptions = {
       fs: dryRunOf(home.fs) === undefined ? diskFileSystem : home.fs,
       config,
       now: () => options.now,
@@ -77,8 +77,8 @@ export function commitOffsets(
       consentHint: consentHintOfRecover,
       ...opening,
     }
-    PartitionWriter.ensureOpens(home.dir, writing)
-    return { home, writing, batches, notes }
+    PartitionWriter.ensureOpens(home.dir, writerOptions)
+    return { home, writerOptions, batches, notes }
   })
   if (options.execute) {
     options.beforeChange?.()
@@ -89,7 +89,7 @@ export function commitOffsets(
 
 interface Append {
   readonly home: PartitionPath
-  readonly writing: PartitionWriterOptions
+  readonly writerOptions: PartitionWriterOptions
   readonly batches: readonly Buffer[]
   readonly notes: readonly string[]
 }
@@ -117,11 +117,11 @@ function batchOf(
   return builder.build()
 }
 
-function append({ home, writing, batches }: Append): void {
+function append({ home, writerOptions, batches }: Append): void {
   // The epoch is read first, because opening the log drops the epoch of a leader that wrote
   // nothing.
   const leaderEpoch = knownEpochs(diskFileSystem, home.dir).at(-1)?.epoch ?? 0
-  const writer = PartitionWriter.open(home.dir, writing)
+  const writer = PartitionWriter.open(home.dir, writerOptions)
   try {
     for (const bytes of batches)
       writer.log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })

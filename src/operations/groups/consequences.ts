@@ -1,4 +1,4 @@
-import { attempt } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/attempt.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { RepairResult } from '../repair/result.ts'
 import { coordinatorViews } from '../summary/transaction-coordinator.ts'
@@ -6,7 +6,7 @@ import {
   groupsAhead,
   hasConsumers,
   type KnownGroups,
-  readGroups,
+  readKnownGroups,
   uncheckedGroupsText,
 } from './groups-ahead.ts'
 import { openTransactionText } from './open-transactions.ts'
@@ -16,7 +16,7 @@ import { openTransactionText } from './open-transactions.ts'
  * open, and groups may have committed offsets beyond the new end. All repairs use it. One instance
  * reads the groups of a log directory once, for all plans and results.
  */
-export class Consequences {
+export class ConsumerImpact {
   readonly #groups = new Map<string, KnownGroups | undefined>()
 
   /**
@@ -26,7 +26,7 @@ export class Consequences {
   addTo<R extends RepairResult>(result: R, partition: PartitionPath): R {
     const { logEndOffset, logEndOffsetBefore, transactionsLeftOpen } = result
     if (transactionsLeftOpen === undefined && logEndOffset >= logEndOffsetBefore) return result
-    const { node, topic, shown: file } = partition
+    const { node, topic, displayPath: file } = partition
     const replicas = node?.topic(topic)?.partitions.get(partition.partition)?.replicas ?? []
     const when =
       replicas.length > 1 ? 'unless another replica brings the records back' : 'after the repair'
@@ -49,14 +49,14 @@ export class Consequences {
     partition: PartitionPath,
     when: string,
   ): Generator<string, void> {
-    const { fs, root } = partition
-    if (root === undefined || !hasConsumers(partition)) return
-    if (!this.#groups.has(root))
+    const { fs, logDir } = partition
+    if (logDir === undefined || !hasConsumers(partition)) return
+    if (!this.#groups.has(logDir))
       this.#groups.set(
-        root,
-        attempt([], () => readGroups(fs, root)),
+        logDir,
+        collectDataError([], () => readKnownGroups(fs, logDir)),
       )
-    const known = this.#groups.get(root)
+    const known = this.#groups.get(logDir)
     if (known !== undefined) yield* groupsAhead(partition, known, logEndOffset, when)
     const why = known === undefined ? 'the log directory cannot be read' : known.whyIncomplete
     // The warning is only for a log whose end has moved. After a crash every log is recovered, and
@@ -72,7 +72,7 @@ function transactionMessages(
   when: string,
 ): string[] {
   const undecided = open.filter(({ outcome }) => outcome === null)
-  const views = attempt([], () => coordinatorViews(partition.fs, partition, undecided))
+  const views = collectDataError([], () => coordinatorViews(partition.fs, partition, undecided))
   return open.flatMap(
     (each) => openTransactionText(partition, each, views?.get(each.producerId), when) ?? [],
   )

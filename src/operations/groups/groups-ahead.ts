@@ -6,19 +6,19 @@ import { join } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { type FileSystem, isLivePartitionFolder, topicIdIn } from '../../storage/index.ts'
+import { type FileSystem, isLivePartitionDir, topicIdIn } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { attempt } from '../../sources/attempt.ts'
-import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
+import { collectDataError } from '../../sources/attempt.ts'
+import { livePartitions, requireResolvedLogDir } from '../../sources/locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import { resultOf } from '../../sources/operation.ts'
-import { keepsGroups, replayGroupTopics } from '../summary/groups.ts'
-import { nameOf } from './new-offset.ts'
-import { homeOf } from './stored-groups.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
+import { storesGroups, replayGroupTopics } from '../summary/groups.ts'
+import { partitionNameOf } from './new-offset.ts'
+import { homePartitionOf } from './stored-groups.ts'
 import type { StoppedNode } from './stored-logs.ts'
 
-const CLUSTER = ['--bootstrap-server', 'HOST:PORT']
+const BOOTSTRAP_FLAGS = ['--bootstrap-server', 'HOST:PORT']
 
 /** The offset at which a group continues in a partition. */
 interface GroupPosition {
@@ -35,7 +35,7 @@ export interface KnownGroups {
    * known.
    */
   readonly whyIncomplete: string | undefined
-  readonly stopped: StoppedNode
+  readonly stoppedNode: StoppedNode
 }
 
 /**
@@ -44,15 +44,15 @@ export interface KnownGroups {
  */
 export function hasConsumers(partition: PartitionPath): boolean {
   const { name, topic } = partition
-  return isLivePartitionFolder(name) && topic !== METADATA_TOPIC && !keepsGroups(partition)
+  return isLivePartitionDir(name) && topic !== METADATA_TOPIC && !storesGroups(partition)
 }
 
 /** Replays the topics that store the groups of a log directory. */
-export function readGroups(fs: FileSystem, rootDir: string): KnownGroups {
-  const root = needDataRoot(resolvePath(rootDir, fs))
-  const partitions = livePartitions({ roots: [root] })
+export function readKnownGroups(fs: FileSystem, logDirPath: string): KnownGroups {
+  const logDir = requireResolvedLogDir(resolvePath(logDirPath, fs))
+  const partitions = livePartitions({ logDirs: [logDir] })
   const errors: KafkatsError[] = []
-  const { replay, shareState } = resultOf(replayGroupTopics(partitions, errors))
+  const { replay, shareState } = walkToEndSync(replayGroupTopics(partitions, errors))
   const groups = replay.groups()
   const positionsIn = ({ dir, topic, partition }: PartitionPath): GroupPosition[] => {
     const topicId = bestEffort(() => topicIdIn(fs, dir))
@@ -66,14 +66,14 @@ export function readGroups(fs: FileSystem, rootDir: string): KnownGroups {
       return offset === undefined ? [] : { groupId, offset, isShareGroup }
     })
   }
-  const { node } = root
+  const { node } = logDir
   let whyIncomplete: string | undefined
   if (errors.length + replay.unreadable + shareState.unreadable > 0)
     whyIncomplete = 'some records of groups cannot be read'
-  else if (node.metadata.found === undefined || node.absentPartitions().some(keepsGroups))
+  else if (node.metadata.found === undefined || node.absentPartitions().some(storesGroups))
     whyIncomplete = `other log directories may have partitions of ${OFFSETS_TOPIC}`
-  const logs = new Map(partitions.map((each) => [nameOf(each), each]))
-  return { positionsIn, whyIncomplete, stopped: { node, logs } }
+  const logs = new Map(partitions.map((each) => [partitionNameOf(each), each]))
+  return { positionsIn, whyIncomplete, stoppedNode: { node, logs } }
 }
 
 /**
@@ -96,9 +96,11 @@ export function* groupsAhead(
   }
   const groupIds = ahead.flatMap(({ groupId, isShareGroup }) => (isShareGroup ? [] : groupId))
   if (groupIds.length > 0) {
-    const { stopped } = known
-    const isOffline = groupIds.every((id) => attempt([], () => homeOf(id, stopped)) !== undefined)
-    const where = isOffline ? [join(partition.shown, '..')] : CLUSTER
+    const { stoppedNode } = known
+    const isOffline = groupIds.every(
+      (id) => collectDataError([], () => homePartitionOf(id, stoppedNode)) !== undefined,
+    )
+    const where = isOffline ? [join(partition.displayPath, '..')] : BOOTSTRAP_FLAGS
     const groups = groupIds.map((id) => `--group=${id}`)
     const reset = [
       ...where,
@@ -113,7 +115,7 @@ export function* groupsAhead(
 }
 
 export function uncheckedGroupsText(partition: PartitionPath, why: string): string {
-  const words = [...CLUSTER, ...topicFlag(partition)]
+  const words = [...BOOTSTRAP_FLAGS, ...topicFlag(partition)]
   return `not all groups were checked, because ${why}; "kafkats groups ${words.map(shellQuoted).join(' ')}" shows a negative lag for those beyond the log end`
 }
 

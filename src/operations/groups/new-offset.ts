@@ -1,8 +1,8 @@
 /** Works out a group's new offset in one partition for `groups --reset-offsets`. */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { Whereabouts } from '../../internal-topics/placement/node-layout.ts'
-import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
-import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import type { PartitionLocation } from '../../internal-topics/placement/node-layout.ts'
+import { locationText } from '../../internal-topics/placement/notes.ts'
+import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
 
 /** The place at which a group is to continue in a partition. */
 export type ResetGoal =
@@ -52,11 +52,11 @@ export interface LogOffsets {
  */
 export type LogLookup = (
   place: TopicPartition,
-) => LogOffsets | { readonly whereabouts: Whereabouts | undefined }
+) => LogOffsets | { readonly location: PartitionLocation | undefined }
 
 /** Returns a partition's name, such as `orders-0`. */
-export function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionFolderName(topic, partition)
+export function partitionNameOf({ topic, partition }: TopicPartition): string {
+  return partitionDirName(topic, partition)
 }
 
 /**
@@ -68,7 +68,7 @@ export function nameOf({ topic, partition }: TopicPartition): string {
  */
 export function newOffsetOf(target: ResetTarget, logOf: LogLookup): NewOffset {
   const { groupId, goal, offsetBefore } = target
-  const name = nameOf(target)
+  const name = partitionNameOf(target)
   // To Kafka's clients, a negative offset means that none is committed.
   if (goal.kind === 'current' && offsetBefore !== null && offsetBefore >= 0n)
     return { offset: offsetBefore }
@@ -85,7 +85,7 @@ export function newOffsetOf(target: ResetTarget, logOf: LogLookup): NewOffset {
     wanted = offsetBefore + goal.by
   }
   const log = logOf(target)
-  if ('whereabouts' in log) return withoutLog(name, wanted, log.whereabouts)
+  if ('location' in log) return withoutLog(name, wanted, log.location)
   if (wanted !== undefined) return withinLog(name, wanted, log)
   if (goal.kind === 'time') return { offset: log.offsetAtTime ?? log.highWatermark }
   return { offset: goal.kind === 'earliest' ? log.logStartOffset : log.highWatermark }
@@ -112,17 +112,17 @@ function withinLog(
 function withoutLog(
   name: string,
   offset: bigint | undefined,
-  whereabouts: Whereabouts | undefined,
+  location: PartitionLocation | undefined,
 ): NewOffset {
-  const absent = `${name} ${whereabouts === undefined ? 'has no log' : `is ${whereaboutsText(whereabouts)}`}`
-  if (offset !== undefined && offset >= 0n && whereabouts?.kind === 'other-brokers') {
+  const absent = `${name} ${location === undefined ? 'has no log' : `is ${locationText(location)}`}`
+  if (offset !== undefined && offset >= 0n && location?.kind === 'other-brokers') {
     return { offset, note: `${absent}, so it was not checked that its log has offset ${offset}` }
   }
   throw new InvalidArgumentError(
     `nothing was changed, because ${absent}, and its offsets are not known`,
     {
       hint:
-        whereabouts?.kind === 'other-brokers'
+        location?.kind === 'other-brokers'
           ? 'give --to-offset; "kafkats offsets" on its broker shows where the log starts and ends'
           : 'name all log directories of the node, or only the other partitions as --topic TOPIC:0,1',
     },

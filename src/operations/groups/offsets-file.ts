@@ -12,10 +12,10 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import type { TopicPartition } from '../../storage/index.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
 import { type CsvDialect, DELIMITERS, dialectOf } from '../../formats/input/csv/dialect.ts'
-import { CsvFields } from '../../formats/input/csv/fields.ts'
-import { quoted } from '../../formats/input/record.ts'
+import { CsvRowScanner } from '../../formats/input/csv/fields.ts'
+import { quotedExcerpt } from '../../formats/input/record.ts'
 import { RowBuffer } from '../../formats/input/row-buffer.ts'
-import { nameOf } from './new-offset.ts'
+import { partitionNameOf } from './new-offset.ts'
 
 interface GroupOffset extends TopicPartition {
   /** The group, or '' in a file without a group column. */
@@ -86,14 +86,14 @@ export function readOffsetsFile(path: string): OffsetsFile {
           hint: 'name the group in every row',
         })
       }
-      const key = `${nameOf(row)} ${row.groupId}`
+      const key = `${partitionNameOf(row)} ${row.groupId}`
       const earlier = rows.get(key)
       if (earlier === undefined) rows.set(key, row)
       else if (earlier.offset === row.offset) {
         notes.push(`line ${line} of ${path} repeats line ${earlier.line}, and is left out`)
       } else {
         throw new InvalidArgumentError(
-          `${nameOf(row)} gets offset ${row.offset}, but offset ${earlier.offset} in line ${earlier.line}`,
+          `${partitionNameOf(row)} gets offset ${row.offset}, but offset ${earlier.offset} in line ${earlier.line}`,
           { hint: 'remove one of the two lines' },
         )
       }
@@ -126,7 +126,7 @@ export function rowsByGroup(
     else if (twin === undefined) chosen.set(groupId, own)
     else {
       throw new InvalidArgumentError(
-        `a file cannot tell the groups ${quoted(groupId)} and ${quoted(twin)} apart`,
+        `a file cannot tell the groups ${quotedExcerpt(groupId)} and ${quotedExcerpt(twin)} apart`,
         {
           hint: 'give each of them its own file',
         },
@@ -168,7 +168,7 @@ function* filledRows(
 > {
   const dialect = findDialect(bytes)
   if (dialect === undefined) return
-  const fields = new CsvFields({ ...dialect.syntax, skipsBlanks: true }, new RowBuffer())
+  const fields = new CsvRowScanner({ ...dialect.syntax, skipsBlanks: true }, new RowBuffer())
   const views = new Views(bytes)
   for (let { position, line } = dialect.start; position < bytes.length; line += fields.lines) {
     const hint = 'put a name with a quote in quotes, and double its own quote'
@@ -215,7 +215,7 @@ function findColumnNames(cells: readonly string[]): readonly string[] | undefine
   if (names.length === expected.length && expected.every((name) => names.includes(name)))
     return names
   throw new InvalidArgumentError(
-    `the header names the columns ${cells.map(quoted).join(', ')}, but ${expected.join()} are expected`,
+    `the header names the columns ${cells.map(quotedExcerpt).join(', ')}, but ${expected.join()} are expected`,
     { hint: FORMAT_HINT },
   )
 }
@@ -232,7 +232,7 @@ function offsetOf(cells: readonly string[], columns: readonly string[]): GroupOf
     const text = cellOf(column).trim()
     if (/^\d+$/.test(text) && BigInt(text) <= MAXIMA[column]) return BigInt(text)
     throw new InvalidArgumentError(
-      `the ${column} ${quoted(text)} is not a whole number from 0 to ${MAXIMA[column]}`,
+      `the ${column} ${quotedExcerpt(text)} is not a whole number from 0 to ${MAXIMA[column]}`,
       {
         hint: /^\d/.test(text)
           ? 'write all its digits and nothing else; in a spreadsheet, format the column as text'

@@ -20,13 +20,13 @@ const OUTCOMES: Readonly<Record<string, TransactionLeftOpen['outcome']>> = {
  * @param when the words before the command, such as `after the repair`
  */
 export function openTransactionText(
-  { shown }: PartitionPath,
+  { displayPath }: PartitionPath,
   { producerId, producerEpoch, firstOffset, outcome: own, losesRecords }: TransactionLeftOpen,
   coordinator: CoordinatorView | undefined,
   when: string,
 ): string | undefined {
   if (own === null && coordinator?.isHanging === false) return undefined
-  const append = markerCommand(shown, producerId, producerEpoch)
+  const append = markerCommand(displayPath, producerId, producerEpoch)
   const stop = `read_committed consumers cannot pass offset ${firstOffset}`
   if (own === null && coordinator === undefined) {
     return `the transaction of producer ${producerId} is open and may have lost its marker, so ${stop}; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records`

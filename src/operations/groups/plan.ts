@@ -5,7 +5,7 @@ import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { TopicPartition } from '../../storage/index.ts'
 import {
   type LogLookup,
-  nameOf,
+  partitionNameOf,
   newOffsetOf,
   type ResetGoal,
   type ResetTarget,
@@ -39,7 +39,7 @@ export type ResetChoice = { readonly groupIds: readonly string[] | 'all' } & (
 )
 
 /** Returns the time that has to be looked up in the logs, if the goal has one. */
-export function timestampOf(choice: ResetChoice): bigint | undefined {
+export function resetTimestampOf(choice: ResetChoice): bigint | undefined {
   return 'goal' in choice && choice.goal.kind === 'time' ? choice.goal.timestamp : undefined
 }
 
@@ -71,7 +71,7 @@ export type TopicLookup = (
  * The partitions to reset for one group, with notes. A selection without targets only carries notes
  * on what is left out.
  */
-export interface Selection {
+export interface ResetSelection {
   readonly targets: readonly ResetTarget[]
   readonly notes: readonly string[]
 }
@@ -91,7 +91,7 @@ export function selectTargets(
   choice: ResetChoice,
   { groups, notes }: FoundGroups,
   topics: TopicLookup,
-): readonly Selection[] {
+): readonly ResetSelection[] {
   const isNamed = choice.groupIds !== 'all'
   const selections =
     'file' in choice
@@ -102,7 +102,7 @@ export function selectTargets(
 
 /** Returns the new offset of each target. Throws the errors of {@link newOffsetOf}. */
 export function planOffsets(
-  selections: readonly Selection[],
+  selections: readonly ResetSelection[],
   logOf: LogLookup,
 ): { readonly offsets: readonly ResetOffset[]; readonly notes: readonly string[] } {
   const offsets: ResetOffset[] = []
@@ -129,7 +129,7 @@ function selectByScope(
   group: GroupToReset,
   { scope, goal }: ScopedGoal,
   { topics, isNamed }: Context,
-): Selection {
+): ResetSelection {
   const { groupId, committed } = group
   const places =
     scope === 'committed'
@@ -148,7 +148,7 @@ function selectByScope(
     if (isNamed) throw new InvalidArgumentError(reason, { hint: 'name the topics with --topic' })
     return { targets, notes: [`${reason}, and is left out`] }
   }
-  const deleted = places.filter((place) => !exists(place)).map(nameOf)
+  const deleted = places.filter((place) => !exists(place)).map(partitionNameOf)
   if (deleted.length === 0) return { targets, notes: group.notes }
   const note = `the offsets of the group ${groupId} in partitions that no longer exist are left out: ${namesText(deleted)}`
   return { targets, notes: [...group.notes, note] }
@@ -158,7 +158,7 @@ function selectByFile(
   groups: readonly GroupToReset[],
   file: OffsetsFile,
   { topics, isNamed }: Context,
-): Selection[] {
+): ResetSelection[] {
   const { path } = file
   if (!file.hasGroups && (!isNamed || groups.length > 1)) {
     throw new InvalidArgumentError(`the rows of ${path} name no group`, {
@@ -174,7 +174,7 @@ function selectByFile(
       hint: 'name them with --group, which also creates a group',
     })
   }
-  const selections = groups.flatMap((group): Selection[] => {
+  const selections = groups.flatMap((group): ResetSelection[] => {
     const rows = chosen.get(group.groupId)
     if (rows === undefined) return []
     const places = rows.map(({ line, topic, partition, offset }) => {
@@ -195,7 +195,7 @@ function targetsOf(
   { groupId, committed }: GroupToReset,
   places: readonly (TopicPartition & { readonly goal: ResetGoal })[],
 ): ResetTarget[] {
-  return [...new Map(places.map((each) => [nameOf(each), each])).values()]
+  return [...new Map(places.map((each) => [partitionNameOf(each), each])).values()]
     .sort(byTopicAndNumber)
     .map(({ topic, partition, goal }) => {
       const offsetBefore = committed.get(topic)?.get(partition)?.offset ?? null

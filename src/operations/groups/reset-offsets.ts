@@ -3,15 +3,20 @@ import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/release
 import { ensureNoBroker } from '../../storage/index.ts'
 import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { commitOffsets, type CommitOptions } from './commit.ts'
-import { nameOf } from './new-offset.ts'
+import { partitionNameOf } from './new-offset.ts'
 import {
   planOffsets,
   type ResetChoice,
   type ResetOffset,
   selectTargets,
-  timestampOf,
+  resetTimestampOf,
 } from './plan.ts'
-import { homeOf, readAllGroups, readNamedGroups, RUNNING_CLUSTER } from './stored-groups.ts'
+import {
+  homePartitionOf,
+  readAllGroups,
+  readNamedGroups,
+  RUNNING_CLUSTER_HINT,
+} from './stored-groups.ts'
 import { storedLogLookup } from './stored-logs.ts'
 
 export type ResetRequest = ResetChoice & CommitOptions
@@ -37,24 +42,27 @@ export interface OffsetReset {
  */
 export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetReset {
   const { groupIds, brokerIsStopped, execute, now } = request
-  for (const { dir } of named.roots) ensureNoBroker(named.node.fs, dir, { brokerIsStopped })
+  for (const { dir } of named.logDirs) ensureNoBroker(named.node.fs, dir, { brokerIsStopped })
   const { found, error } = named.node.metadata
   if (error !== undefined) throw error
   if (found === undefined) {
     throw new InvalidArgumentError(
       'there is no metadata log, so it is not known which partition holds a group, nor which brokers have replicas of it',
-      { hint: `name all log directories of the node, or ${RUNNING_CLUSTER}` },
+      { hint: `name all log directories of the node, or ${RUNNING_CLUSTER_HINT}` },
     )
   }
-  const logs = new Map(livePartitions(named).map((each) => [nameOf(each), each]))
+  const logs = new Map(livePartitions(named).map((each) => [partitionNameOf(each), each]))
   const stopped = { node: named.node, logs }
   const groups =
     groupIds === 'all' ? readAllGroups(stopped, now) : readNamedGroups(groupIds, stopped, now)
   const selections = selectTargets(request, groups, (topic) => named.node.topic(topic)?.partitions)
-  const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
+  const { offsets, notes } = planOffsets(
+    selections,
+    storedLogLookup(stopped, resetTimestampOf(request)),
+  )
   // A dry run needs this too, because the lookup refuses a group whose partition has other
   // replicas.
-  const byHome = Map.groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
+  const byHome = Map.groupBy(offsets, ({ groupId }) => homePartitionOf(groupId, stopped))
   const level = found.image.features.get(METADATA_VERSION_FEATURE)
   const losses = commitOffsets(byHome, groups.groups, level, request)
   return { offsets, executed: execute, notes: [...notes, ...losses] }

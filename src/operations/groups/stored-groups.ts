@@ -4,19 +4,19 @@
  */
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
-import { emptiedRecord } from '../../internal-topics/groups/renewal.ts'
+import { emptySinceRecord } from '../../internal-topics/groups/renewal.ts'
 import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { absenceNotes, namesText, whereaboutsText } from '../../internal-topics/placement/notes.ts'
+import { absenceNotes, namesText, locationText } from '../../internal-topics/placement/notes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { consumerGroups, namedGroup } from './choose-groups.ts'
-import { nameOf } from './new-offset.ts'
+import { partitionNameOf } from './new-offset.ts'
 import type { FoundGroups, GroupToReset } from './plan.ts'
 import type { StoppedNode } from './stored-logs.ts'
 
 /** The hint for what cannot be done on a stopped node. */
-export const RUNNING_CLUSTER =
+export const RUNNING_CLUSTER_HINT =
   'start the cluster, and give --bootstrap-server in place of the directory'
 
 /**
@@ -33,7 +33,7 @@ export function readNamedGroups(
 ): FoundGroups {
   const replayed = new Map<PartitionPath, ReadonlyMap<string, StoredGroup>>()
   const groups = [...new Set(groupIds)].map((groupId): GroupToReset => {
-    const home = homeOf(groupId, stopped)
+    const home = homePartitionOf(groupId, stopped)
     const stored = replayed.get(home) ?? replayGroups(home, now)
     replayed.set(home, stored)
     return namedGroup(groupId, stored.get(groupId))
@@ -54,15 +54,15 @@ export function readAllGroups(stopped: StoppedNode, now: bigint): FoundGroups {
     partition,
   }))
   const absent = places.flatMap((place) => node.absenceOf(place) ?? [])
-  const unnamed = absent.find(({ whereabouts }) => whereabouts.kind === 'other-directory')
+  const unnamed = absent.find(({ location }) => location.kind === 'other-directory')
   if (unnamed !== undefined) {
     throw new InvalidArgumentError(
-      `nothing was changed, because the groups of ${unnamed.name} are ${whereaboutsText(unnamed.whereabouts)}`,
+      `nothing was changed, because the groups of ${unnamed.name} are ${locationText(unnamed.location)}`,
       { hint: 'name all log directories of the node' },
     )
   }
   const all = places
-    .flatMap((place) => logs.get(nameOf(place)) ?? [])
+    .flatMap((place) => logs.get(partitionNameOf(place)) ?? [])
     .flatMap((home) => [...replayGroups(home, now).values()])
   const { groups, notes } = consumerGroups(all)
   const elsewhere = absenceNotes(absent).map(
@@ -81,7 +81,7 @@ function replayGroups(home: PartitionPath, now: bigint): ReadonlyMap<string, Sto
   return new Map(
     replay.groups().map((group) => {
       const committed = replay.offsets.ofGroup(group.groupId)
-      const emptied = emptiedRecord(replay, group.groupId, now)
+      const emptied = emptySinceRecord(replay, group.groupId, now)
       return [group.groupId, { ...group, committed, emptied, notes: groupNotes(group) }]
     }),
   )
@@ -93,7 +93,7 @@ function offsetsPartitionCount({ node }: StoppedNode): number {
     throw new InvalidArgumentError(
       `there is no topic ${OFFSETS_TOPIC}: no group was ever used here`,
       {
-        hint: RUNNING_CLUSTER,
+        hint: RUNNING_CLUSTER_HINT,
       },
     )
   }
@@ -104,28 +104,28 @@ function offsetsPartitionCount({ node }: StoppedNode): number {
  * Returns the partition of `__consumer_offsets` that holds a group. Throws InvalidArgumentError
  * unless that has a single replica, which is in the named directories.
  */
-export function homeOf(groupId: string, stopped: StoppedNode): PartitionPath {
+export function homePartitionOf(groupId: string, stopped: StoppedNode): PartitionPath {
   const { node, logs } = stopped
   const place = {
     topic: OFFSETS_TOPIC,
     partition: coordinatorPartition(groupId, offsetsPartitionCount(stopped)),
   }
-  const kept = `the group ${groupId} is kept in ${nameOf(place)}`
+  const kept = `the group ${groupId} is kept in ${partitionNameOf(place)}`
   const replicas = node.topic(OFFSETS_TOPIC)?.partitions.get(place.partition)?.replicas ?? []
   if (replicas.length > 1) {
     throw new InvalidArgumentError(
       `nothing was changed, because ${kept}, which has replicas on brokers ${namesText(replicas.map(String))}: offsets that are written to one replica are truncated or ignored as soon as another one leads`,
-      { hint: RUNNING_CLUSTER },
+      { hint: RUNNING_CLUSTER_HINT },
     )
   }
-  const home = logs.get(nameOf(place))
+  const home = logs.get(partitionNameOf(place))
   if (home !== undefined) return home
-  const { whereabouts } = node.absenceOf(place) ?? {}
+  const { location } = node.absenceOf(place) ?? {}
   throw new InvalidArgumentError(
-    `nothing was changed, because ${kept}, which ${whereabouts === undefined ? 'has no log' : `is ${whereaboutsText(whereabouts)}`}`,
+    `nothing was changed, because ${kept}, which ${location === undefined ? 'has no log' : `is ${locationText(location)}`}`,
     {
       hint:
-        whereabouts?.kind === 'other-brokers'
+        location?.kind === 'other-brokers'
           ? `run the command on broker ${replicas.join()}`
           : 'name all log directories of the node',
     },

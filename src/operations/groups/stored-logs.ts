@@ -3,8 +3,8 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { Log } from '../../storage/index.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { offsetsOf } from '../summary/offsets.ts'
-import { type LogLookup, nameOf } from './new-offset.ts'
+import { offsetsOfLog } from '../summary/offsets.ts'
+import { type LogLookup, partitionNameOf } from './new-offset.ts'
 import { readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { searchTime } from '../../sources/scan/time-search.ts'
 
@@ -27,9 +27,9 @@ export function storedLogLookup(
   timestamp: bigint | undefined,
 ): LogLookup {
   const read: LogLookup = (place) => {
-    const name = nameOf(place)
+    const name = partitionNameOf(place)
     const path = logs.get(name)
-    if (path === undefined) return { whereabouts: node.absenceOf(place)?.whereabouts }
+    if (path === undefined) return { location: node.absenceOf(place)?.location }
     const isOnlyReplica =
       node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
     const offsets = (log: Log): ReturnType<LogLookup> => {
@@ -48,14 +48,14 @@ export function storedLogLookup(
   }
   const known = new Map<string, ReturnType<LogLookup>>()
   return (place) => {
-    const offsets = known.get(nameOf(place)) ?? read(place)
-    known.set(nameOf(place), offsets)
+    const offsets = known.get(partitionNameOf(place)) ?? read(place)
+    known.set(partitionNameOf(place), offsets)
     return offsets
   }
 }
 
 function findOffsetAtTime(name: string, timestamp: bigint, log: Log): bigint | undefined {
-  const { needsRemote, highWatermark } = offsetsOf(log, timestamp)
+  const { needsRemote, highWatermark } = offsetsOfLog(log, timestamp)
   if (needsRemote) {
     throw new InvalidArgumentError(
       `the time cannot be looked up in ${name}, because its older records are only in remote storage`,

@@ -14,12 +14,12 @@ import {
   type DiskDestination,
   producerOptionsOf,
 } from '../append/destination.ts'
-import { countRecords } from '../append/dry-run.ts'
+import { countFeedRecords } from '../append/dry-run.ts'
 import { type FeedOptions, recordFeed } from '../append/feed.ts'
-import type { FolderAppendOptions } from '../append/folder.ts'
+import type { PartitionAppendOptions } from '../append/folder.ts'
 import { pacedFeed } from '../append/paced-feed.ts'
 import { type ChooserOptions, PartitionChooser } from '../append/partition-chooser.ts'
-import type { AppendedTotals, AppendOutcome, FeedPreview } from '../append/sink.ts'
+import type { AppendedTotals, FeedOutcome, FeedPreview } from '../append/sink.ts'
 import { limitOf } from '../append/throughput.ts'
 
 /** The command line of `import`, after it has been parsed and checked. */
@@ -39,7 +39,7 @@ export interface ImportRequest {
   readonly mergesIntoOne: boolean
   /** The number of partitions that the topic is to have. */
   readonly partitions: number | undefined
-  readonly writing: Omit<FolderAppendOptions, 'onNote'>
+  readonly writing: Omit<PartitionAppendOptions, 'onNote'>
   /** The text by which the journal knows this command. It is undefined for a cluster. */
   readonly journalKey: string | undefined
   /** A new directory, which becomes one log instead of a log directory if the rows name no topic. */
@@ -58,7 +58,7 @@ export interface ImportDryRun {
   readonly firstRecords: readonly PreviewRecord[]
 }
 
-type Outcome = AppendOutcome<AppendedTotals>
+type Outcome = FeedOutcome<AppendedTotals>
 
 /** Imports the files. A dry run returns what it has found, or the outcome of a refused append. */
 export async function runImport(
@@ -110,7 +110,7 @@ export async function runImport(
     }
     if (isDryRun) {
       onNote('a dry run checks only the input; it does not ask the cluster')
-      return countRecords(feed)
+      return countFeedRecords(feed)
     }
     // The client is loaded here, so that an import into a directory starts without it.
     const { copyToCluster } = await import('../cluster/append.ts')

@@ -1,4 +1,4 @@
-import { type GroupSummary, listGroups, type ListGroupsOptions } from '../summary/groups.ts'
+import { type GroupSummary, listStoredGroups, type ListGroupsOptions } from '../summary/groups.ts'
 import { optionsOf } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
@@ -15,6 +15,6 @@ export async function groups(
   options = optionsOf('groups', options)
   const { onError } = options
   return withSource({ name: 'groups', path, options, onError }, (source) =>
-    listGroups(source, options),
+    listStoredGroups(source, options),
   )
 }

@@ -13,7 +13,7 @@ import {
   walkToEnd,
 } from '../../sources/operation.ts'
 import { checkedPaths, type FunctionName } from './options.ts'
-import { entryTest } from '../verify/named-paths.ts'
+import { replacedByDirectoryTest } from '../verify/named-paths.ts'
 import { errorOf, Omissions } from '../../sources/omission.ts'
 
 /**
@@ -48,7 +48,7 @@ export type WithTopics<O> = Omit<O, 'topic'> & {
 }
 
 /** One call of a public function. */
-export interface Call {
+export interface LibraryCall {
   readonly name: FunctionName
   readonly path: string | readonly string[]
   readonly options: WithTopics<ReadingOptions> & { readonly allReplicas?: boolean | undefined }
@@ -63,7 +63,7 @@ export interface Call {
    * Whether the user has given `skipDamaged`. Records that are damaged, lost or stored elsewhere
    * then cause only a note.
    */
-  readonly takesPart?: boolean | undefined
+  readonly acceptsPartial?: boolean | undefined
   /**
    * The user's callback, which receives the error of each omission, so that the call does not
    * reject.
@@ -72,27 +72,27 @@ export interface Call {
 }
 
 /** Opens the logs that the arguments of a call name. Close the result with {@link closeSource}. */
-export async function sourceOfCall(call: Call): Promise<OpenedSource> {
-  const { name, path, options, topics, takesPart = false, onError } = call
+export async function sourceOfCall(call: LibraryCall): Promise<OpenedSource> {
+  const { name, path, options, topics, acceptsPartial = false, onError } = call
   const paths = checkedPaths(path)
   const topic = topics === undefined ? (options as ReadingOptions).topic : undefined
   const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
-  const isOfRecords = name === 'readRecords' || name === 'exportRecords'
+  const readsRecords = name === 'readRecords' || name === 'exportRecords'
   signal?.throwIfAborted()
   let source: OpenedSource | undefined = undefined
-  const omissions = new Omissions((text) => onNote?.(source?.shown(text) ?? text))
-  if (takesPart) omissions.excuse('damaged', 'lost', 'elsewhere')
+  const omissions = new Omissions((text) => onNote?.(source?.toDisplayText(text) ?? text))
+  if (acceptsPartial) omissions.excuse('damaged', 'lost', 'elsewhere')
   source = await openSource(paths, {
     topic,
     partition,
     onNote,
     omissions,
-    skipsDamage: call.skipsDamage ?? (takesPart || onError !== undefined),
+    skipsDamage: call.skipsDamage ?? (acceptsPartial || onError !== undefined),
     signal,
     topics,
-    skipsInternal: isOfRecords,
-    takesFreeLogs: name === 'verify' ? 'apart' : isOfRecords,
-    byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
+    skipsInternal: readsRecords,
+    takesFreeLogs: name === 'verify' ? 'apart' : readsRecords,
+    byNameOnly: name === 'verify' ? replacedByDirectoryTest(paths) : () => name === 'recover',
     // An unset environment variable often arrives as an empty string.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,
@@ -109,8 +109,8 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
  * receives them all.
  * @param isDone false if the call is already ending with another error
  */
-export function closeSource(source: OpenedSource, { onError }: Call, isDone: boolean): void {
-  const errors = source.close(!isDone).map((each) => source.shownError(errorOf(each)))
+export function closeSource(source: OpenedSource, { onError }: LibraryCall, isDone: boolean): void {
+  const errors = source.close(!isDone).map((each) => source.toDisplayError(errorOf(each)))
   if (isDone || onError !== undefined) passErrors(errors, { onError })
 }
 
@@ -119,7 +119,7 @@ export function closeSource(source: OpenedSource, { onError }: Call, isDone: boo
  * gave them.
  */
 export async function withSource<T>(
-  call: Call,
+  call: LibraryCall,
   work: (source: OpenedSource) => Promise<T>,
 ): Promise<T> {
   const source = await sourceOfCall(call)
@@ -129,7 +129,7 @@ export async function withSource<T>(
     isDone = true
     return result
   } catch (error) {
-    throw error instanceof KafkatsError ? source.shownError(error) : error
+    throw error instanceof KafkatsError ? source.toDisplayError(error) : error
   } finally {
     closeSource(source, call, isDone)
   }

@@ -1,8 +1,8 @@
-import type { ClusterOptions } from '../../client/cluster.ts'
+import type { ClusterClientOptions } from '../../client/cluster.ts'
 import type { FindDeclaredType } from '../../formats/decode/declared-types.ts'
 import type { TypedDecoding } from '../../formats/decode/decoding.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
+import { PartitionSourcePipeline, type PipelineOptions } from '../../sources/read/record-search.ts'
 import type { OpenedRecords } from '../../sources/read/record-source.ts'
 import type { TopicsChoice } from '../cluster/chosen-partitions.ts'
 
@@ -10,13 +10,13 @@ import type { TopicsChoice } from '../cluster/chosen-partitions.ts'
 export interface RecordsPlace {
   readonly source: Source
   /** If this is set, the records come from the cluster and not from `source`. */
-  readonly target: (ClusterOptions & TopicsChoice) | undefined
+  readonly target: (ClusterClientOptions & TopicsChoice) | undefined
 }
 
-export interface OpenOptions extends SearchOptions {
+export interface OpenOptions extends PipelineOptions {
   readonly decoding: TypedDecoding
   /** The options of the worker threads and of the first checks, which only files have. */
-  readonly files: Parameters<RecordSearch['openFiles']>[1]
+  readonly files: Parameters<PartitionSourcePipeline['openFiles']>[1]
   /** Whether the reader can use a part of the answer, as one that prints records can. */
   readonly deliversPart: boolean
 }
@@ -34,7 +34,7 @@ export async function openRecords(
   { source, target }: RecordsPlace,
   { files, deliversPart, ...options }: OpenOptions,
 ): Promise<SelectedRecords> {
-  const search = new RecordSearch(options)
+  const search = new PartitionSourcePipeline(options)
   let records: OpenedRecords
   if (target === undefined) records = await search.openFiles(source, files, deliversPart)
   else {

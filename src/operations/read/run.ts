@@ -4,13 +4,16 @@
  * reads, decodes and filters one partition is in sources/read.
  */
 import { yieldToEventLoop } from '../../sources/operation.ts'
-import { countRecords } from '../../sources/read/count.ts'
+import { countSelectedRecords } from '../../sources/read/count.ts'
 import { decoderNotes } from '../../sources/read/internal-hint.ts'
 import { mergedSource } from '../../sources/read/merge.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import type { SelectedRecords } from './open.ts'
 
-export interface ReadOptions extends Omit<Parameters<typeof countRecords>[1], 'yieldToEventLoop'> {
+export interface ReadOptions extends Omit<
+  Parameters<typeof countSelectedRecords>[1],
+  'yieldToEventLoop'
+> {
   /** Whether the user has named a log directory or several paths, and not just one partition. */
   readonly isList: boolean
   /** Whether `--topic` has several names or an expression. */
@@ -29,7 +32,7 @@ export type ReadOutput =
 /** The partitions in the order in which their records are printed. */
 export interface OrderedPartitions {
   /** A merge counts as one source, whose batches each name their own partition. */
-  readonly sources: readonly RecordSource[]
+  readonly sources: readonly PartitionSource[]
   /** `one` partition, several `in-turn`, or several `merged` into one order. */
   readonly layout: 'one' | 'in-turn' | 'merged'
   /** Whether a partition is one that has appeared after the read began. */
@@ -49,7 +52,10 @@ export async function runRead(
       for (const text of decoderNotes(records.sources)) options.onNote(text)
     const partitions = inOrder(records, options)
     if ('print' in output) await output.print(partitions)
-    else output.onCount(await countRecords(partitions.sources, { ...options, yieldToEventLoop }))
+    else
+      output.onCount(
+        await countSelectedRecords(partitions.sources, { ...options, yieldToEventLoop }),
+      )
     await records.noteFindings()
   } finally {
     await records.close()
@@ -66,7 +72,7 @@ function inOrder(
   const isMerged = !isOne && (merge !== undefined || follows)
   // A single partition is merged too, if others can appear while it is followed.
   const mayGrow = follows && changes !== undefined && isList
-  const added = (): readonly RecordSource[] => changes?.added() ?? []
+  const added = (): readonly PartitionSource[] => changes?.added() ?? []
   return {
     sources: isMerged || mayGrow ? [mergedSource(sources, merge ?? 'time', added)] : sources,
     layout: isOne ? 'one' : isMerged ? 'merged' : 'in-turn',

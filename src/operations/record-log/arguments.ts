@@ -12,7 +12,7 @@ import {
   checkedOptions,
   FUNCTION,
   INTEGER,
-  isPlain,
+  isPlainObject,
   OBJECT,
   oneOf,
   type OptionTypes,
@@ -47,13 +47,13 @@ export type LogSettings = {
 } & { readonly config: ConfigProperties; readonly cleanupIntervalMs: number | undefined }
 
 /** The checked options of `RecordLog.read`. */
-export interface Selection extends SourceSelection {
+export interface LogReadSelection extends SourceSelection {
   readonly startAt: bigint | undefined
   readonly follow: boolean
 }
 
 /** Where a truncation makes the log end: at an offset, or after a leader epoch. */
-export type EndGoal = Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>
+export type TruncationTarget = Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>
 
 const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
   sync: BOOLEAN,
@@ -82,7 +82,7 @@ const READ_TYPES: OptionTypes<ReadLogOptions> = {
   signal: SIGNAL,
 }
 
-export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
+export function logSettingsOf(dir: string, options: OpenLogOptions): LogSettings {
   checkArgument(dir, 'the directory', PATH)
   checkedOptions(options, 'openLog', OPEN_TYPES)
   const { sync = true, compression = 'none', readOnly = false, acceptLoss = false } = options
@@ -97,27 +97,27 @@ export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
   return { sync, compression, config, cleanupIntervalMs, readOnly, acceptLoss, onNote: noteLater }
 }
 
-export function selectionOf(options: ReadLogOptions): Selection {
+export function readSelectionOf(options: ReadLogOptions): LogReadSelection {
   const { isolation, follow = false } = checkedOptions(options, 'read', READ_TYPES)
-  const optional = (name: keyof ReadLogOptions, convert: typeof timeOf): bigint | undefined =>
+  const optional = (name: keyof ReadLogOptions, convert: typeof timeArgument): bigint | undefined =>
     options[name] === undefined ? undefined : convert(options[name], `the option ${name}`)
-  const last = optional('last', integerOf)
+  const last = optional('last', integerArgument)
   if (last !== undefined && last < 0n)
     throw wrongArgument('the option last', 'at least 0', options.last)
   if (last !== undefined && (options.offset ?? options.timestamp) !== undefined)
     throw new InvalidArgumentError('read takes the option last only without offset and timestamp')
   return {
     last: last === undefined ? undefined : Number(last),
-    startAt: optional('offset', integerOf),
-    endOffset: optional('untilOffset', integerOf),
-    startTimestamp: optional('timestamp', timeOf),
-    endTimestamp: optional('untilTimestamp', timeOf),
+    startAt: optional('offset', integerArgument),
+    endOffset: optional('untilOffset', integerArgument),
+    startTimestamp: optional('timestamp', timeArgument),
+    endTimestamp: optional('untilTimestamp', timeArgument),
     isolation: isolationOf(isolation),
     follow,
   }
 }
 
-export function goalOf(options: TruncateLogOptions): EndGoal {
+export function truncationTargetOf(options: TruncateLogOptions): TruncationTarget {
   const { toOffset, toEpoch } = checkedOptions(options, 'truncate', {
     toOffset: INTEGER,
     toEpoch: INTEGER,
@@ -125,13 +125,13 @@ export function goalOf(options: TruncateLogOptions): EndGoal {
   if ((toOffset === undefined) === (toEpoch === undefined))
     throw new InvalidArgumentError('truncate needs either toOffset or toEpoch')
   return toEpoch === undefined
-    ? { kind: 'to-offset', offset: integerOf(toOffset, 'the option toOffset') }
-    : { kind: 'to-epoch', epoch: Number(integerOf(toEpoch, 'the option toEpoch')) }
+    ? { kind: 'to-offset', offset: integerArgument(toOffset, 'the option toOffset') }
+    : { kind: 'to-epoch', epoch: Number(integerArgument(toEpoch, 'the option toEpoch')) }
 }
 
-export function newStartOf(options: DeleteRecordsOptions): bigint {
+export function newLogStartOf(options: DeleteRecordsOptions): bigint {
   checkedOptions(options, 'deleteRecords', { beforeOffset: INTEGER })
-  return integerOf(options.beforeOffset, 'the option beforeOffset')
+  return integerArgument(options.beforeOffset, 'the option beforeOffset')
 }
 
 /**
@@ -145,7 +145,7 @@ export function newStartOf(options: DeleteRecordsOptions): bigint {
 export function expectedOffsetOf(first: unknown, further: readonly unknown[]): bigint | undefined {
   const [second, third] = further
   if (typeof second === 'number' || types.isMap(third) || types.isSet(third)) return undefined
-  const hasOptions = isPlain(second) && 'expectedOffset' in second
+  const hasOptions = isPlainObject(second) && 'expectedOffset' in second
   if (further.slice(Number(hasOptions)).some((each) => wouldBeDropped(each, first))) {
     throw new InvalidArgumentError(
       'append takes nothing after its first argument but { expectedOffset }',
@@ -196,7 +196,7 @@ const IGNORED_FIELDS = new Set([
  * record.
  */
 export function inputOf(record: RecordToAppend): RecordInput {
-  if (record?.value === undefined) refuseOther(record)
+  if (record?.value === undefined) refuseNonRecord(record)
   for (const name in record) {
     if (name === 'value' || name === 'key' || name === 'headers' || name === 'timestamp') continue
     if ('offset' in record && IGNORED_FIELDS.has(name)) continue
@@ -217,15 +217,15 @@ export function inputOf(record: RecordToAppend): RecordInput {
  * Throws unless a record without a value is a plain object. An iterator or a promise has no fields
  * of its own, and would be stored as an empty record.
  */
-function refuseOther(record: object): void {
+function refuseNonRecord(record: object): void {
   const members = ['then', 'next', Symbol.iterator, Symbol.asyncIterator]
-  if (isPlain(record) && !members.some((name) => name in record)) return
+  if (isPlainObject(record) && !members.some((name) => name in record)) return
   throw wrongArgument('a record', 'an object such as { key, value }', record)
 }
 
 function headersOf(headers: unknown): NonNullable<RecordInput['headers']> {
   const isList = typeof headers === 'object' && headers !== null && Symbol.iterator in headers
-  if (!isList && !isPlain(headers))
+  if (!isList && !isPlainObject(headers))
     throw wrongArgument('the headers of a record', 'an object or a list', headers)
   const list = isList ? (headers as Iterable<unknown>) : Object.entries(headers as object)
   return Array.from(list, (header) => {
@@ -255,10 +255,10 @@ function bytesOf(field: unknown, what: string): Uint8Array | null {
   )
 }
 
-export function timeOf(value: unknown, what: string): bigint {
+export function timeArgument(value: unknown, what: string): bigint {
   return checkArgument(value, what, TIME) as bigint
 }
 
-export function integerOf(value: unknown, what: string): bigint {
+export function integerArgument(value: unknown, what: string): bigint {
   return checkArgument(value, what, INTEGER) as bigint
 }

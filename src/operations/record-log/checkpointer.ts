@@ -7,7 +7,7 @@ import {
   OWN_CHECKPOINT_NAME,
   type PartitionWriter,
   recoveryPointAtEnd,
-  syncAside,
+  syncInBackground,
 } from '../../storage/index.ts'
 
 /**
@@ -64,9 +64,10 @@ export class Checkpointer {
           sum + size + (baseOffset === segment ? -position : SEGMENT_COST_BYTES),
         0,
       )
-    if (this.#uncheckedBytes >= INTERVAL_BYTES) await this.raiseRecoveryPoint().catch(this.#note)
+    if (this.#uncheckedBytes >= INTERVAL_BYTES)
+      await this.raiseRecoveryPoint().catch(this.#noteFailure)
     else if (creates || log.fs.exists(join(log.dir, OWN_CHECKPOINT_NAME)))
-      await this.#queue.enqueue(() => this.#store({})).catch(this.#note)
+      await this.#queue.enqueue(() => this.#store({})).catch(this.#noteFailure)
   }
 
   /**
@@ -78,7 +79,7 @@ export class Checkpointer {
     this.#uncheckedBytes += bytes + newSegments * SEGMENT_COST_BYTES
     if (this.#uncheckedBytes < INTERVAL_BYTES) return undefined
     const { drained } = this
-    this.raiseRecoveryPoint().catch(this.#note)
+    this.raiseRecoveryPoint().catch(this.#noteFailure)
     return drained
   }
 
@@ -110,11 +111,11 @@ export class Checkpointer {
       const files = changes.recoveryPoint === undefined ? [active.file] : active.filesToFlush()
       // Earlier segments are synced when they are rolled, so it is enough to wait for those syncs.
       while (log.pending !== undefined) await log.pending
-      for (const file of files) if (file.isClosed !== true) await syncAside(file)
+      for (const file of files) if (file.isClosed !== true) await syncInBackground(file)
     })
   }
 
-  readonly #note = (error: unknown): void =>
+  readonly #noteFailure = (error: unknown): void =>
     this.#onNote(
       `the recovery point of ${this.#writer.log.dir} was not stored, so opening it after a crash takes longer: ${messageOf(error)}`,
     )

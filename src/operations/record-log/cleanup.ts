@@ -22,7 +22,7 @@ import { absenceText } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { LogSettings } from './arguments.ts'
 import type { Checkpointer } from './checkpointer.ts'
-import { type ReadHold, ReadHolds } from './read-holds.ts'
+import { type ReadPin, ReadPins } from './read-holds.ts'
 
 /** Whether the configs that were given to `openLog` ask for retention or compaction. */
 export function asksForCleanup(config: ConfigProperties): boolean {
@@ -61,7 +61,7 @@ export class Cleanup {
   readonly #writer: PartitionWriter
   readonly #checkpointer: Checkpointer
   readonly #settings: LogSettings
-  readonly holds: ReadHolds
+  readonly pins: ReadPins
   /**
    * The latest pass of the cleaner. The promise resolves when the pass has ended, and never
    * rejects.
@@ -92,7 +92,7 @@ export class Cleanup {
     this.#writer = writer
     this.#checkpointer = checkpointer
     this.#settings = settings
-    this.holds = new ReadHolds(writer.log.config.deleteRetentionMs, () => {
+    this.pins = new ReadPins(writer.log.config.deleteRetentionMs, () => {
       if (!this.#hasTimer) onDue()
     })
   }
@@ -112,10 +112,10 @@ export class Cleanup {
       if (range === undefined) return
       const end = range.firstUncleanableOffset
       // A read may have begun since the range was chosen.
-      if (this.holds.limit(end, now) === end)
-        this.pass = this.#compact(range, now, this.#hasTimer).catch(this.#note)
+      if (this.pins.limit(end, now) === end)
+        this.pass = this.#compact(range, now, this.#hasTimer).catch(this.#noteFailure)
     } catch (error) {
-      this.#note(error)
+      this.#noteFailure(error)
     }
   }
 
@@ -134,11 +134,11 @@ export class Cleanup {
     const endOffset = range.firstUncleanableOffset
     if (endOffset === log.segments[0]?.baseOffset)
       return { endOffset, cleanerOffset: Promise.resolve(endOffset) }
-    if (!this.holds.anyEndsBefore(endOffset)) await this.#run(this.#prepareRewrite(endOffset))
+    if (!this.pins.anyEndsBefore(endOffset)) await this.#run(this.#prepareRewrite(endOffset))
     // A read may also have begun during that preparation.
-    if (this.holds.anyEndsBefore(endOffset)) {
-      const holds = this.holds.longHolds(endOffset, now)
-      if (holds.length > 0) this.#noteHolds(holds)
+    if (this.pins.anyEndsBefore(endOffset)) {
+      const pins = this.pins.longPins(endOffset, now)
+      if (pins.length > 0) this.#warnOfLongPins(pins)
       return undefined
     }
     const request = {
@@ -147,7 +147,7 @@ export class Cleanup {
       firstDirtyOffset: lowest(range.firstDirtyOffset, endOffset - 1n),
       firstUncleanableOffset: endOffset,
       removesBelow: log.logStartOffset,
-      keepsTombstonesFrom: this.holds.neededTombstonesFrom(now),
+      keepsTombstonesFrom: this.pins.neededTombstonesFrom(now),
     }
     const cleanerOffset = this.#compact(request, now, true)
     this.pass = cleanerOffset.catch((error: unknown) => void (this.failure = error))
@@ -172,7 +172,7 @@ export class Cleanup {
 
   /** Runs retention, and returns the range to compact, or undefined if no pass is due. */
   *#prepare(now: bigint): Steps<CleanableRange | undefined> {
-    const { log, offsets, root } = this.#writer
+    const { log, offsets, logDir } = this.#writer
     yield* this.#retain()
     const { logStartOffset, segments } = log
     if (!asksForCompaction(this.#settings.config) || this.#damagedAt === logStartOffset)
@@ -180,19 +180,19 @@ export class Cleanup {
     // Outside a log directory, the stored log start is confirmed by the position of a batch. The
     // cleaner moves all batches but those of the active segment, so compaction waits until that
     // segment has one.
-    const hidesRecords = root === undefined && logStartOffset > (segments[0]?.baseOffset ?? 0n)
+    const hidesRecords = logDir === undefined && logStartOffset > (segments[0]?.baseOffset ?? 0n)
     if (hidesRecords && segments.at(-1)?.size === 0) return undefined
     const activeBase = segments.at(-1)?.baseOffset ?? 0n
     const unlimited = { checkpoint: offsets.cleanerOffset, now }
-    const from = { ...unlimited, limit: this.holds.limit(activeBase, now) }
+    const from = { ...unlimited, limit: this.pins.limit(activeBase, now) }
     const range = cleanableRange(log, from)
     if (!(yield* isWorthCleaning(log, range, from))) {
-      const holds = this.holds.longHolds(activeBase, now)
+      const pins = this.pins.longPins(activeBase, now)
       if (
-        holds.length > 0 &&
+        pins.length > 0 &&
         (yield* isWorthCleaning(log, cleanableRange(log, unlimited), unlimited))
       )
-        this.#noteHolds(holds)
+        this.#warnOfLongPins(pins)
       return undefined
     }
     yield* this.#prepareRewrite(range.firstUncleanableOffset)
@@ -206,8 +206,8 @@ export class Cleanup {
     yield* awaitInSteps(this.#checkpointer.raiseRecoveryPoint({ compactedBelow: endOffset }))
   }
 
-  #noteHolds(holds: readonly ReadHold[]): void {
-    for (const hold of holds) hold.isNoted = true
+  #warnOfLongPins(pins: readonly ReadPin[]): void {
+    for (const pin of pins) pin.isNoted = true
     this.#settings.onNote(
       `the compaction of ${this.#writer.log.dir} waits for a read that has been unfinished for over a minute; if that read is no longer needed, call return() on its iterator`,
     )
@@ -222,7 +222,7 @@ export class Cleanup {
     now: bigint,
     isBesideAppends: boolean,
   ): Promise<bigint | undefined> {
-    this.holds.beginPass(request.firstUncleanableOffset, now)
+    this.pins.beginPass(request.firstUncleanableOffset, now)
     // With codec workers, the cleaner also leaves its syncs to other threads.
     const codecs = isBesideAppends ? new BatchWorkers() : undefined
     let cleanerOffset: bigint | undefined
@@ -230,7 +230,7 @@ export class Cleanup {
       const result = await this.#run(this.#writer.log.cleanInSteps({ ...request, codecs }))
       return (cleanerOffset = result?.endOffset)
     } finally {
-      this.holds.endPass()
+      this.pins.endPass()
       codecs?.close()
       await this.#checkpointer.raiseRecoveryPoint({ cleanerOffset })
     }
@@ -255,7 +255,7 @@ export class Cleanup {
     }
   }
 
-  readonly #note = (error: unknown): void => {
+  readonly #noteFailure = (error: unknown): void => {
     const { dir, logStartOffset } = this.#writer.log
     if (error instanceof CorruptBatchError) this.#damagedAt = logStartOffset
     if (this.failure === undefined || messageOf(error) !== messageOf(this.failure))

@@ -3,16 +3,16 @@ import { lowest } from '../../base/collections/highest.ts'
 import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 import { InvalidTxnStateError, LogClosedError, PolicyViolationError } from '../../base/errors.ts'
 import { clearTimeout, setTimeout, sleep } from '../../base/platform/timers.ts'
-import { BACKUP_FOLDER_PREFIX, type Log } from '../../storage/index.ts'
+import { BACKUP_DIR_PREFIX, type Log } from '../../storage/index.ts'
 import type { LogSettings } from './arguments.ts'
 import { asksForCompaction, type Cleanup } from './cleanup.ts'
-import { forProgram } from './hints.ts'
+import { withLibraryHint } from './hints.ts'
 
 /** The interval at which a compaction that is blocked by a read checks that read's progress. */
 const POLL_MS = 20
 
 /** The parts of `LogWriter` that the calls of `compact()` need. */
-interface CompactedWriter {
+interface CompactionHost {
   readonly log: Log
   readonly cleanup: Cleanup | undefined
   /**
@@ -30,14 +30,14 @@ interface CompactedWriter {
  * them. If a truncation or a deletion stops a pass, another one begins.
  */
 export class RequestedCompactions {
-  readonly #writer: CompactedWriter
+  readonly #writer: CompactionHost
   readonly #settings: LogSettings
   readonly #queue = new SerialQueue()
   /** The compaction that has not begun yet. All calls until then share it. */
   #next: Promise<void> | undefined
   #isClosing = false
 
-  constructor(writer: CompactedWriter, settings: LogSettings) {
+  constructor(writer: CompactionHost, settings: LogSettings) {
     this.#writer = writer
     this.#settings = settings
   }
@@ -70,7 +70,7 @@ export class RequestedCompactions {
         await this.#compact(cleanup)
       } catch (error) {
         await onFailure(error)
-        throw forProgram(error)
+        throw withLibraryHint(error)
       } finally {
         clearTimeout(keepAlive)
       }
@@ -107,7 +107,7 @@ export class RequestedCompactions {
       }
       const reached = await pass.cleanerOffset
       if (reached === undefined || reached < lowest(pass.endOffset, goal)) continue
-      if (--roundsLeft === 0) return this.#reportRest(reached, goal ?? reached)
+      if (--roundsLeft === 0) return this.#reportUncompacted(reached, goal ?? reached)
     }
   }
 
@@ -115,7 +115,7 @@ export class RequestedCompactions {
    * Reports where replaced records may still be on the disk after a compaction. An open transaction
    * is an error, whereas `min.compaction.lag.ms` and backups cause a note.
    */
-  #reportRest(reached: bigint, goal: bigint): void {
+  #reportUncompacted(reached: bigint, goal: bigint): void {
     const { dir, fs, lastStableOffset } = this.#writer.log
     const { onNote } = this.#settings
     const partly = `${dir} was compacted only below offset ${reached}`
@@ -130,7 +130,7 @@ export class RequestedCompactions {
       )
     }
     if (reached < goal) onNote(`${partly}, because min.compaction.lag.ms keeps the later records`)
-    const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+    const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_DIR_PREFIX))
     if (backups.length > 0) {
       onNote(
         `compaction does not change the backups in ${dir}, which keep their records until you delete them: ${backups.join(', ')}`,

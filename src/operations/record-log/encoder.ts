@@ -2,7 +2,7 @@ import { bufferIn } from '../../base/bytes/views.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { compressionLevel, type LogConfig } from '../../storage/index.ts'
-import { inputOf, timeOf } from './arguments.ts'
+import { inputOf, timeArgument } from './arguments.ts'
 import type { RecordToAppend } from './record-log.ts'
 
 const MEMORY_BYTES = 1024 * 1024
@@ -10,7 +10,7 @@ const MEMORY_BYTES = 1024 * 1024
 const LEAST_ROOM_BYTES = 16 * 1024
 
 /** The batches of one `append` call. */
-export interface EncodedCall {
+export interface EncodedAppend {
   readonly batches: readonly Buffer[]
   /**
    * Whether the log may skip validating the records, because they all have the current time and the
@@ -23,7 +23,7 @@ export interface EncodedCall {
  * Encodes the records of each `append` call of `openLog` as batches. The batches lie one after the
  * other in a shared buffer, because an allocation costs more than encoding a small batch.
  */
-export class CallEncoder {
+export class AppendEncoder {
   readonly #compressionType: CompressionType
   readonly #compressionLevel: number | undefined
   readonly #maxBatchBytes: number
@@ -49,7 +49,7 @@ export class CallEncoder {
    * an invalid record. A record that is too large gets a batch of its own, which the log then
    * refuses.
    */
-  encode(records: readonly RecordToAppend[]): EncodedCall {
+  encode(records: readonly RecordToAppend[]): EncodedAppend {
     const ms = Date.now()
     if (ms !== this.#time.ms) this.#time = { ms, now: BigInt(ms) }
     const { now } = this.#time
@@ -62,7 +62,8 @@ export class CallEncoder {
         const input = inputOf(record)
         const { timestamp } = record
         if (timestamp !== undefined) trustsRecords = false
-        const time = timestamp === undefined ? now : timeOf(timestamp, 'the timestamp of a record')
+        const time =
+          timestamp === undefined ? now : timeArgument(timestamp, 'the timestamp of a record')
         if (!builder.appendWithin(maxBytes, time, input)) break
       }
       const batch = builder.build() as Buffer

@@ -25,7 +25,7 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
  * Gives an error from opening, appending or reading the hint that suits an application, and returns
  * the same error.
  */
-export function forProgram(error: unknown): Error {
+export function withLibraryHint(error: unknown): Error {
   if (!(error instanceof KafkatsError)) return error as Error
   finishHint(error, {})
   return Object.assign(error, { hint: HINTS[error.code] ?? error.hint })
@@ -35,8 +35,8 @@ export function forProgram(error: unknown): Error {
  * Like {@link withLibraryHint}, with a special hint for a full disk, because retention cannot free
  * space before the log is open.
  */
-export function forOpening(error: unknown, dir: string): Error {
-  if (!isOutOfSpace(error)) return forProgram(error)
+export function withOpeningHint(error: unknown, dir: string): Error {
+  if (!isOutOfSpace(error)) return withLibraryHint(error)
   const hint = `opening needs about 2 MiB for the lock, the indexes and a backup of an incomplete batch, and runs retention only then; free that much, or remove old segments with "kafkats retain ${shellQuoted(dir)} --config retention.bytes=… --no-backup"`
   return Object.assign(error as Error, { hint })
 }

@@ -108,7 +108,7 @@ function scannerOf({ file, size }: LogSegment, start: number, readTo: number): B
  * Whether the leader epoch in a batch's header, which no checksum covers, is the one that the epoch
  * cache has for its offsets.
  */
-function hasListedEpoch(
+function matchesEpochCache(
   { leaderEpochs }: Log,
   { lastOffset, partitionLeaderEpoch }: RecordBatch,
 ): boolean {
@@ -135,7 +135,7 @@ function recordIn(
     isTransactional ||
     baseOffset < expected ||
     sizeInBytes > MAX_BATCH_BYTES ||
-    !hasListedEpoch(log, header)
+    !matchesEpochCache(log, header)
   )
     return undefined
   const batch = scanner.whole(header) as RecordBatch

@@ -4,14 +4,20 @@
  * `RecordLogReader`. A read-only log has no writer.
  */
 import { InvalidArgumentError, LogClosedError, OffsetOutOfRangeError } from '../../base/errors.ts'
-import { damageNotes } from '../../sources/locate/damage-notes.ts'
-import { notesOnPartition } from '../../sources/locate/passed-over-note.ts'
+import { damagedSideFileNotes } from '../../sources/locate/damage-notes.ts'
+import { skippedEntryNotesOf } from '../../sources/locate/passed-over-note.ts'
 import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
-import { expectedOffsetOf, goalOf, integerOf, newStartOf, settingsOf } from './arguments.ts'
-import { forOpening } from './hints.ts'
-import { RecordIterator } from './iterator.ts'
-import { LogReader, type ReadLog } from './reader.ts'
+import {
+  expectedOffsetOf,
+  truncationTargetOf,
+  integerArgument,
+  newLogStartOf,
+  logSettingsOf,
+} from './arguments.ts'
+import { withOpeningHint } from './hints.ts'
+import { RecordLogIterator } from './iterator.ts'
+import { RecordLogReader, type ReaderContext } from './reader.ts'
 import type {
   AppendedOffsets,
   DeleteRecordsOptions,
@@ -34,12 +40,13 @@ export async function openRecordLog(
   fs: FileSystem = diskFileSystem,
 ): Promise<RecordLog> {
   try {
-    const settings = settingsOf(path, options)
+    const settings = logSettingsOf(path, options)
     const { readOnly, onNote } = settings
-    const readers = new Set<LogReader>()
+    const readers = new Set<RecordLogReader>()
     if (readOnly) {
       const partition = partitionAt(fs, path)
-      for (const text of [...damageNotes([partition]), ...notesOnPartition(partition)]) onNote(text)
+      for (const text of [...damagedSideFileNotes([partition]), ...skippedEntryNotesOf(partition)])
+        onNote(text)
       return new OpenRecordLog({
         stored: new StoredLog(fs, partition.dir, settings),
         readers,
@@ -50,22 +57,22 @@ export async function openRecordLog(
       for (const reader of readers) reader.onChange(change)
     })
     await writer.start()
-    for (const text of notesOnPartition(partitionPath(fs, writer.log.dir, path))) onNote(text)
+    for (const text of skippedEntryNotesOf(partitionPath(fs, writer.log.dir, path))) onNote(text)
     return new OpenRecordLog({
       stored: new StoredLog(fs, writer.log.dir, settings, writer),
       readers,
       onNote,
     })
   } catch (error) {
-    throw forOpening(error, path)
+    throw withOpeningHint(error, path)
   }
 }
 
 class OpenRecordLog implements RecordLog {
-  readonly #log: ReadLog
+  readonly #log: ReaderContext
   #closed: Promise<void> | undefined
 
-  constructor(parts: Omit<ReadLog, 'ensureOpen'>) {
+  constructor(parts: Omit<ReaderContext, 'ensureOpen'>) {
     this.#log = { ...parts, ensureOpen: () => this.#ensureOpen() }
   }
 
@@ -89,7 +96,7 @@ class OpenRecordLog implements RecordLog {
   }
 
   async get(given: bigint | number): Promise<StoredRecord | undefined> {
-    const offset = integerOf(given, 'the offset')
+    const offset = integerArgument(given, 'the offset')
     const { writer } = this.#log.stored
     this.#ensureOpen()
     writer?.ensureSound()
@@ -106,7 +113,10 @@ class OpenRecordLog implements RecordLog {
    */
   async #readOne(offset: bigint): Promise<StoredRecord | undefined> {
     try {
-      for await (const record of new LogReader(this.#log, { offset, untilOffset: offset + 1n }))
+      for await (const record of new RecordLogReader(this.#log, {
+        offset,
+        untilOffset: offset + 1n,
+      }))
         return record
     } catch (error) {
       if (!(error instanceof OffsetOutOfRangeError)) throw error
@@ -114,16 +124,16 @@ class OpenRecordLog implements RecordLog {
     return undefined
   }
 
-  read(options: ReadLogOptions = {}): RecordIterator {
-    return new RecordIterator(new LogReader(this.#log, options))
+  read(options: ReadLogOptions = {}): RecordLogIterator {
+    return new RecordLogIterator(new RecordLogReader(this.#log, options))
   }
 
   async truncate(options: TruncateLogOptions): Promise<void> {
-    await this.#writer().truncate(goalOf(options))
+    await this.#writer().truncate(truncationTargetOf(options))
   }
 
   async deleteRecords(options: DeleteRecordsOptions): Promise<void> {
-    await this.#writer().deleteRecords(newStartOf(options))
+    await this.#writer().deleteRecords(newLogStartOf(options))
   }
 
   async compact(): Promise<void> {

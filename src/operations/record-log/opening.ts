@@ -4,21 +4,21 @@
  */
 import { basename, dirname } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { destinationOf } from '../../sources/locate/destination.ts'
 import {
   DescriptorPool,
   descriptorShares,
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   type LogOptions,
 } from '../../storage/index.ts'
-import { type Leader, openAsLeader } from '../append/leader.ts'
+import { type OpenedLeader, openAsLeader } from '../append/leader.ts'
 import { refuseTiered } from '../repair/tiered.ts'
 import { NO_RETENTION } from '../repair/truncate.ts'
 import type { LogSettings } from './arguments.ts'
 import { asksForCleanup, asksForCompaction } from './cleanup.ts'
-import { placeNotes } from './place-notes.ts'
+import { strayLogNotes } from './place-notes.ts'
 
 /**
  * The maximum number of file descriptors that all logs of `openLog` share. The other descriptors
@@ -28,7 +28,7 @@ const MAX_OPEN_FILES = 128
 const POOLS = new WeakMap<FileSystem, DescriptorPool>()
 
 /** Returns the pool of file descriptors that all logs on a file system share. */
-export function poolOn(fs: FileSystem): DescriptorPool {
+export function descriptorPoolOf(fs: FileSystem): DescriptorPool {
   const pool =
     POOLS.get(fs) ?? new DescriptorPool(fs, Math.min(MAX_OPEN_FILES, descriptorShares().logs / 2))
   POOLS.set(fs, pool)
@@ -44,23 +44,23 @@ export function openDurably(
   path: string,
   { config, acceptLoss, onNote }: LogSettings,
   options: Pick<LogOptions, 'now' | 'backgroundSync'>,
-): Leader {
+): OpenedLeader {
   const dir = destinationOf(path, { followLinks: false }, fs)
-  if (isDataRoot(fs, dir) || basename(dir) === METADATA_FOLDER) {
-    const what = isDataRoot(fs, dir) ? 'a log directory' : "Kafka's metadata log"
+  if (isLogDir(fs, dir) || basename(dir) === METADATA_DIR_NAME) {
+    const what = isLogDir(fs, dir) ? 'a log directory' : "Kafka's metadata log"
     throw new InvalidArgumentError(`${path} is ${what}, and not a partition of a topic`, {
       file: dir,
     })
   }
   if (asksForCleanup(config) && fs.exists(dir))
     refuseTiered(
-      { dir, shown: path },
+      { dir, displayPath: path },
       { fs, config },
       'retention and compaction would not see its remote segments',
     )
   const leader = openAsLeader(dir, {
     ...options,
-    fs: poolOn(fs),
+    fs: descriptorPoolOf(fs),
     acceptLoss,
     onNote,
     isCleaned: asksForCompaction(config),
@@ -84,7 +84,7 @@ export function openDurably(
         `recovery has removed ${what} from ${dir}, which now ends at offset ${log.logEndOffset}; a backup is in ${cut.backup}`,
       )
     }
-    for (const text of placeNotes(leader)) onNote(text)
+    for (const text of strayLogNotes(leader)) onNote(text)
   } catch (error) {
     leader.writer.abandon()
     throw error

@@ -36,10 +36,10 @@ export function watchPartition(fs: FileSystem, dir: string, onChange: () => void
 
 class Poll {
   readonly listeners = new Set<() => void>()
-  readonly timer = setInterval(() => this.#look(), POLL_MS).unref()
+  readonly timer = setInterval(() => this.#poll(), POLL_MS).unref()
   readonly #fs: FileSystem
   readonly #dir: string
-  #lastLog = ''
+  #lastLogName = ''
   /**
    * The inode, size and modification time of the watched paths at the last poll; undefined if that
    * poll failed.
@@ -53,13 +53,13 @@ class Poll {
     this.#dir = dir
   }
 
-  #look(): void {
+  #poll(): void {
     const [fs, dir] = [this.#fs, this.#dir]
     // The trailing slash makes `stat` follow a symbolic link. The checkpoint is watched because its
     // high watermark bounds `read_committed`.
     const paths = [
       `${dir}/`,
-      join(dir, this.#lastLog),
+      join(dir, this.#lastLogName),
       join(dirname(dir), REPLICATION_OFFSET_CHECKPOINT_NAME),
     ]
     try {
@@ -70,7 +70,7 @@ class Poll {
       if (seen !== this.#seen) this.#quietCount = 0
       else if (!REPEATS_AFTER.includes(++this.#quietCount)) return
       this.#seen = seen
-      this.#lastLog = logNamesIn(fs.list(dir)).at(-1) ?? ''
+      this.#lastLogName = logNamesIn(fs.list(dir)).at(-1) ?? ''
     } catch (error) {
       // The listeners are called anyway. Their reads run into the same failure, and decide what it
       // means.

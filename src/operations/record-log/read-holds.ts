@@ -7,10 +7,10 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { performance } from '../../base/platform/timers.ts'
 
 /** A read that has been behind the log end for this long causes a warning if it blocks a pass. */
-export const LONG_HOLD_MS = 60_000
+export const LONG_PIN_MS = 60_000
 
 /** The part of the log that a read has not yet fetched from the disk. */
-export interface Unread {
+export interface UnreadRange {
   readonly nextOffset: bigint
   /** The exclusive end of the read; undefined if it follows the log without an end. */
   readonly endOffset: bigint | undefined
@@ -19,8 +19,8 @@ export interface Unread {
 }
 
 /** The pin of one read that follows the log, on the records that it has not yet fetched. */
-export class ReadHold {
-  readonly unread: () => Unread
+export class ReadPin {
+  readonly unread: () => UnreadRange
   /**
    * The time, by `performance.now()`, at which the read began or was last caught up with the log
    * end.
@@ -35,7 +35,7 @@ export class ReadHold {
   /** Whether the application was warned that this read blocks compaction. */
   isNoted = false
 
-  constructor(unread: () => Unread) {
+  constructor(unread: () => UnreadRange) {
     this.unread = unread
   }
 
@@ -50,7 +50,7 @@ export class ReadHold {
   }
 }
 
-interface Pass {
+interface CleanerPass {
   readonly endOffset: bigint
   readonly now: bigint
 }
@@ -65,11 +65,11 @@ interface Pass {
  * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value. This
  *   is the only limit that a read without an end imposes.
  */
-export class ReadHolds {
-  readonly #holds = new Set<ReadHold>()
+export class ReadPins {
+  readonly #pins = new Set<ReadPin>()
   readonly #deleteRetentionMs: bigint
   readonly #onFreed: () => void
-  #pass: Pass | undefined
+  #pass: CleanerPass | undefined
 
   /** @param onFreed called at the end of a read that has limited a pass */
   constructor(deleteRetentionMs: bigint, onFreed: () => void) {
@@ -77,13 +77,13 @@ export class ReadHolds {
     this.#onFreed = onFreed
   }
 
-  add(hold: ReadHold): void {
-    this.#holds.add(hold)
-    if (this.#pass !== undefined) mark(hold, this.#pass)
+  add(pin: ReadPin): void {
+    this.#pins.add(pin)
+    if (this.#pass !== undefined) recordMarkedTombstones(pin, this.#pass)
   }
 
-  delete(hold: ReadHold): void {
-    if (this.#holds.delete(hold) && hold.hasLimitedPass) this.#onFreed()
+  delete(pin: ReadPin): void {
+    if (this.#pins.delete(pin) && pin.hasLimitedPass) this.#onFreed()
   }
 
   /**
@@ -92,10 +92,10 @@ export class ReadHolds {
    */
   limit(endOffset: bigint, now: bigint): bigint {
     let least = endOffset
-    for (const hold of this.#holds) {
-      const limit = this.#limitOf(hold, now)
+    for (const pin of this.#pins) {
+      const limit = this.#limitOf(pin, now)
       if (limit === undefined || limit >= endOffset) continue
-      hold.hasLimitedPass = true
+      pin.hasLimitedPass = true
       least = lowest(least, limit)
     }
     return least
@@ -105,18 +105,18 @@ export class ReadHolds {
    * Returns the pins that keep a pass from reaching `endOffset`, whose reads have been behind for
    * over `LONG_PIN_MS`, and for which no warning was given yet.
    */
-  longHolds(endOffset: bigint, now: bigint): ReadHold[] {
-    return [...this.#holds].filter(
-      (hold) =>
-        !hold.isNoted &&
-        performance.now() - hold.behindSinceMs > LONG_HOLD_MS &&
-        (this.#limitOf(hold, now) ?? endOffset) < endOffset,
+  longPins(endOffset: bigint, now: bigint): ReadPin[] {
+    return [...this.#pins].filter(
+      (pin) =>
+        !pin.isNoted &&
+        performance.now() - pin.behindSinceMs > LONG_PIN_MS &&
+        (this.#limitOf(pin, now) ?? endOffset) < endOffset,
     )
   }
 
   /** Whether a pin forbids a pass up to `endOffset`, even if that pass keeps all tombstones. */
   anyEndsBefore(endOffset: bigint): boolean {
-    return this.#holds.values().some(({ end = endOffset }) => end < endOffset)
+    return this.#pins.values().some(({ end = endOffset }) => end < endOffset)
   }
 
   /**
@@ -125,26 +125,26 @@ export class ReadHolds {
    */
   neededTombstonesFrom(now: bigint): bigint | undefined {
     let least: bigint | undefined
-    for (const hold of this.#holds)
-      if (this.#hasExpiredTombstones(hold, now)) least = lowest(hold.unread().nextOffset, least)
+    for (const pin of this.#pins)
+      if (this.#hasExpiredTombstones(pin, now)) least = lowest(pin.unread().nextOffset, least)
     return least
   }
 
   beginPass(endOffset: bigint, now: bigint): void {
     const pass = (this.#pass = { endOffset, now })
-    for (const hold of this.#holds) mark(hold, pass)
+    for (const pin of this.#pins) recordMarkedTombstones(pin, pass)
   }
 
   endPass(): void {
     this.#pass = undefined
   }
 
-  #limitOf(hold: ReadHold, now: bigint): bigint | undefined {
-    const { end } = hold
-    return this.#hasExpiredTombstones(hold, now) ? lowest(hold.unread().nextOffset, end) : end
+  #limitOf(pin: ReadPin, now: bigint): bigint | undefined {
+    const { end } = pin
+    return this.#hasExpiredTombstones(pin, now) ? lowest(pin.unread().nextOffset, end) : end
   }
 
-  #hasExpiredTombstones({ marked, unread }: ReadHold, now: bigint): boolean {
+  #hasExpiredTombstones({ marked, unread }: ReadPin, now: bigint): boolean {
     return (
       marked !== undefined &&
       unread().nextOffset < marked.below &&
@@ -157,10 +157,10 @@ export class ReadHolds {
  * Records in a pin that a pass marks tombstones. A pass removes the values before a tombstone, and
  * marks the tombstone for removal by a later pass, after `delete.retention.ms`.
  */
-function mark(hold: ReadHold, { endOffset, now }: Pass): void {
-  const { below = 0n, at = now } = hold.marked ?? {}
-  hold.marked = {
+function recordMarkedTombstones(pin: ReadPin, { endOffset, now }: CleanerPass): void {
+  const { below = 0n, at = now } = pin.marked ?? {}
+  pin.marked = {
     below: highest(below, endOffset),
-    at: hold.unread().nextOffset < below ? at : now,
+    at: pin.unread().nextOffset < below ? at : now,
   }
 }

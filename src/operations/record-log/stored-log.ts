@@ -3,13 +3,13 @@
  * this process or in another one.
  */
 import { NotAPartitionError, type KafkatsError } from '../../base/errors.ts'
-import { HeldTopics } from '../../sources/locate/held-topics.ts'
+import { PinnedTopics } from '../../sources/locate/held-topics.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
-import { needLog, type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import { FolderReader } from '../../sources/read/folder-reader.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import { requireLog, type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import { LivePartitionReader } from '../../sources/read/folder-reader.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import {
   beginsLikeLog,
   type FileSystem,
@@ -26,8 +26,8 @@ import { ifIntact } from '../../base/machine-failure.ts'
  * The files of one read. The read's first pass pins them, which keeps them open
  * (sources/scan/held-files.ts), and its later passes share them. Close it to release them.
  */
-export interface LogFiles extends Pick<RecordSource, 'isBeingWritten'> {
-  readonly reader: FolderReader
+export interface LogFiles extends Pick<PartitionSource, 'isBeingWritten'> {
+  readonly reader: LivePartitionReader
   close(): void
 }
 
@@ -37,7 +37,7 @@ export interface LogFiles extends Pick<RecordSource, 'isBeingWritten'> {
  */
 export function partitionAt(fs: FileSystem, path: string): PartitionPath {
   const found = resolvePath(path, fs)
-  if (found.kind === 'partition') return needLog(found)
+  if (found.kind === 'partition') return requireLog(found)
   throw new NotAPartitionError(`${path} is not a partition directory`, {
     file: path,
     hint: 'readRecords of kafkats/operations reads segments and log directories',
@@ -90,11 +90,11 @@ export class StoredLog {
     const { dir, writer } = this
     if (writer?.log.isOpen === true) writer.log.ensureInPlace()
     const partition = { ...partitionAt(this.#fs, dir), isCleaned: this.#isCleaned }
-    const held = HeldTopics.of([partition])
+    const pins = PinnedTopics.of([partition])
     return {
-      reader: new FolderReader(partition, { held, isRequired: true }),
-      isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.root),
-      close: () => held.close(),
+      reader: new LivePartitionReader(partition, { pins, isRequired: true }),
+      isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.logDir),
+      close: () => pins.close(),
     }
   }
 
@@ -118,7 +118,7 @@ export class StoredLog {
   #storedOffset(name: 'logStartOffset' | 'logEndOffset'): bigint {
     return onListing(partitionAt(this.#fs, this.dir), (listed) => {
       const options = { logStartOffset: storedStartOf(listed) }
-      return new RecordReader(listed, options)[name]
+      return new ListingReader(listed, options)[name]
     })
   }
 }

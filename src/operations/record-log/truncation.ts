@@ -5,15 +5,15 @@
 import { highest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { Log, PartitionWriter } from '../../storage/index.ts'
-import { cutEnd, endOfEpoch } from '../repair/truncate.ts'
-import type { EndGoal } from './arguments.ts'
+import { truncateEnd, endOfEpoch } from '../repair/truncate.ts'
+import type { TruncationTarget } from './arguments.ts'
 
 /**
  * Returns the offset at which the log is to end. Throws where Kafka would remove more than was
  * asked for: for an offset below the log start, or inside a batch.
  * @param epoch the leader epoch of new batches, which may have no records yet
  */
-export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint {
+export function truncationOffset(log: Log, goal: TruncationTarget, epoch: number): bigint {
   const { dir: file, logEndOffset } = log
   const offset =
     goal.kind === 'to-offset'
@@ -56,7 +56,7 @@ export function truncateOpenLog(
   const { log, offsets } = writer
   const { dir } = log
   offsets.beforeTruncation(offset)
-  for (const { message } of cutEnd(log, { dir, shown: dir }, offset, undefined))
+  for (const { message } of truncateEnd(log, { dir, displayPath: dir }, offset, undefined))
     onNote(`${dir}: ${message}`)
   offsets.lowerEnd(log.logEndOffset)
   offsets.lowerCleanerOffset()

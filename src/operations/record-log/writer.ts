@@ -16,22 +16,22 @@ import {
   type LogAppend,
   type LogSegment,
   SharedFileError,
-  syncAside,
+  syncInBackground,
 } from '../../storage/index.ts'
-import type { Leader } from '../append/leader.ts'
-import type { EndGoal, LogSettings } from './arguments.ts'
+import type { OpenedLeader } from '../append/leader.ts'
+import type { TruncationTarget, LogSettings } from './arguments.ts'
 import { asksForCleanup, Cleanup } from './cleanup.ts'
 import { RequestedCompactions } from './compaction.ts'
-import { CallEncoder, type EncodedCall } from './encoder.ts'
-import { forProgram } from './hints.ts'
-import { openDurably, poolOn } from './opening.ts'
+import { AppendEncoder, type EncodedAppend } from './encoder.ts'
+import { withLibraryHint } from './hints.ts'
+import { openDurably, descriptorPoolOf } from './opening.ts'
 import type { AppendedOffsets, RecordToAppend } from './record-log.ts'
 import { truncateOpenLog, truncationOffset } from './truncation.ts'
 import { Checkpointer } from './checkpointer.ts'
 import { ensureDeletable, deleteSegmentsBelow } from './deletion.ts'
 
 /** A queued call of `append`. */
-interface AppendCall extends EncodedCall {
+interface AppendCall extends EncodedAppend {
   readonly expectedOffset: bigint | undefined
   readonly resolve: (offsets: AppendedOffsets) => void
   readonly reject: (error: unknown) => void
@@ -71,11 +71,11 @@ export class LogWriter {
   /** Retention and compaction; undefined if the configs ask for neither. */
   readonly cleanup: Cleanup | undefined
   readonly compactions: RequestedCompactions
-  readonly #leader: Leader
+  readonly #leader: OpenedLeader
   readonly #pool: DescriptorPool
   readonly #settings: LogSettings
   readonly #onChange: (change: LogChange) => void
-  readonly #encoder: CallEncoder
+  readonly #encoder: AppendEncoder
   readonly #checkpointer: Checkpointer
   #timer: NodeJS.Timeout | undefined
   readonly #jobs: Job[] = []
@@ -101,13 +101,13 @@ export class LogWriter {
       backgroundSync: { run: (job) => job(), onFailure: (error) => (this.#failure ??= error) },
     })
     this.#leader = leader
-    this.#pool = poolOn(fs)
+    this.#pool = descriptorPoolOf(fs)
     this.#settings = settings
     this.#onChange = onChange
     this.log = leader.writer.log
     this.endOffset = this.log.logEndOffset
     this.#leaderEpoch = leader.latestEpoch
-    this.#encoder = new CallEncoder(this.log.config, settings.compression)
+    this.#encoder = new AppendEncoder(this.log.config, settings.compression)
     this.#checkpointer = new Checkpointer(leader.writer, settings.onNote)
     this.cleanup = asksForCleanup(settings.config)
       ? new Cleanup(leader.writer, this.#checkpointer, settings, () =>
@@ -169,7 +169,7 @@ export class LogWriter {
     else this.#enqueue([call])
   }
 
-  truncate(goal: EndGoal): Promise<void> {
+  truncate(goal: TruncationTarget): Promise<void> {
     return this.#inTurn(async () => {
       const { log } = this
       this.ensureSound()
@@ -314,7 +314,7 @@ export class LogWriter {
       this.ensureSound()
       const prepared = this.#prepare(bytes)
       if (prepared !== undefined) await prepared
-      this.#writeInTurn(calls)
+      this.#writeInOrder(calls)
       if (this.#jobs.length === 0) this.#encoder.reuseMemory()
       if (log.pending !== undefined) await this.#settle()
       if (this.#settings.sync) await this.#sync()
@@ -353,7 +353,7 @@ export class LogWriter {
    * Writes the calls in order, and checks each `expectedOffset`. The log may refuse any call, so
    * that check is made only after all earlier calls are written.
    */
-  #writeInTurn(calls: readonly AppendCall[]): void {
+  #writeInOrder(calls: readonly AppendCall[]): void {
     let start = 0
     for (let at = 0; at < calls.length; at++) {
       const call = calls[at] as AppendCall
@@ -398,7 +398,7 @@ export class LogWriter {
       end += call.batches.length
       const outcome = call.batches.length === 0 ? undefined : outcomes[end - 1]
       if (outcome !== undefined && 'error' in outcome) {
-        call.reject(forProgram(outcome.error))
+        call.reject(withLibraryHint(outcome.error))
         continue
       }
       const firstOffset = lastOffset + 1n
@@ -413,7 +413,7 @@ export class LogWriter {
       for (const bytes of batches) this.log.checkAsLeader(bytes)
       return true
     } catch (error) {
-      reject(forProgram(error))
+      reject(withLibraryHint(error))
       return false
     }
   }
@@ -423,7 +423,7 @@ export class LogWriter {
   }
 
   async #sync(): Promise<void> {
-    const synced = syncAside(this.#activeSegment.file)
+    const synced = syncInBackground(this.#activeSegment.file)
     try {
       this.log.ensureInPlace()
     } finally {
@@ -469,8 +469,8 @@ export class LogWriter {
     const { writer } = this.#leader
     // The failed log is rolled back to its last finished append, but not below the stored recovery
     // point. A recovery point beyond the log end would later be taken as proof of a loss.
-    const vouchedEnd = (writer.offsets.recoveryPoint?.batch.lastOffset ?? -1n) + 1n
-    this.log.failFrom(highest(this.endOffset, vouchedEnd))
+    const recoveryPoint = (writer.offsets.recoveryPoint?.batch.lastOffset ?? -1n) + 1n
+    this.log.failFrom(highest(this.endOffset, recoveryPoint))
     try {
       writer.abandon()
     } catch (second) {

@@ -13,12 +13,12 @@ import {
   OFFSET_INDEX_ENTRY_BYTES,
   offsetIndexFileName,
   parseFileName,
-  readRootState,
+  readLogDirState,
   RECOVERY_POINT_CHECKPOINT_NAME,
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { type RoutineContext, segmentsOf } from './routine.ts'
+import { type RoutineContext, segmentsBeforeRepair } from './routine.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
 
 /**
@@ -31,10 +31,10 @@ import { weaklyMemoized } from '../../base/collections/memoized.ts'
  */
 export function followsAnyCrash(change: FileChange, context: RoutineContext): boolean {
   const { path, sizeBefore, sizeAfter } = change
-  if (sizeAfter === undefined || !segmentsOf(context).areKept) return false
-  if (basename(path) === RECOVERY_POINT_CHECKPOINT_NAME) return raisesPoint(path, context)
+  if (sizeAfter === undefined || !segmentsBeforeRepair(context).areKept) return false
+  if (basename(path) === RECOVERY_POINT_CHECKPOINT_NAME) return raisesRecoveryPoint(path, context)
   const { kind, baseOffset, suffix } = parseFileName(basename(path)) ?? {}
-  const first = firstRecovered(context)
+  const first = firstRecoveredBase(context)
   if (first === undefined || baseOffset === undefined || suffix !== '') return false
   if (kind === 'snapshot')
     return sizeBefore === undefined && (baseOffset > first || baseOffset === context.logEndOffset)
@@ -46,10 +46,10 @@ export function followsAnyCrash(change: FileChange, context: RoutineContext): bo
  * Whether the log shows that its writer crashed, and the repair keeps all its segments as they are.
  */
 export function isWholeAfterCrash(context: RoutineContext): boolean {
-  return segmentsOf(context).areKept && firstRecovered(context) !== undefined
+  return segmentsBeforeRepair(context).areKept && firstRecoveredBase(context) !== undefined
 }
 
-function raisesPoint(path: string, { dir, before, after }: RoutineContext): boolean {
+function raisesRecoveryPoint(path: string, { dir, before, after }: RoutineContext): boolean {
   const [old = 0n, raised] = [before, after].map((fs) => findCheckpointed(fs, path, basename(dir)))
   return raised !== undefined && raised >= old
 }
@@ -60,15 +60,15 @@ function raisesPoint(path: string, { dir, before, after }: RoutineContext): bool
  * Outside a log directory there is no recovery point, so only the active segment is certain to be
  * recovered.
  */
-const firstRecovered = weaklyMemoized((context: RoutineContext): bigint | undefined => {
+const firstRecoveredBase = weaklyMemoized((context: RoutineContext): bigint | undefined => {
   if (isDryRunBesideWriter(context.before, context.dir)) return undefined
   const { dir, before } = context
-  const { bases } = segmentsOf(context)
+  const { bases } = segmentsBeforeRepair(context)
   const active = bases.at(-1)
   if (active === undefined || !hasPreallocatedIndex(context, active)) return undefined
-  const root = ifIntact(() => readRootState(before, dir))
-  if (root === undefined) return active
-  const { cleanShutdown, recoveryPoint = 0n } = root
+  const logDirState = ifIntact(() => readLogDirState(before, dir))
+  if (logDirState === undefined) return active
+  const { cleanShutdown, recoveryPoint = 0n } = logDirState
   return cleanShutdown ? undefined : (bases.findLast((base) => base <= recoveryPoint) ?? bases[0])
 })
 

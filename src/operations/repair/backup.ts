@@ -5,10 +5,10 @@
 import { basename, dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
+import { refuseForeignDir } from '../../sources/locate/foreign-folder.ts'
 import {
   BackupFileSystem,
-  backupFolderIn,
+  backupDirIn,
   checkpointedName,
   type CheckpointedOffsets,
   corruptionOf,
@@ -37,11 +37,11 @@ export interface BackupPlan {
   readonly createsDirectory?: boolean | undefined
 }
 
-export interface BegunBackup {
+export interface OpenBackup {
   /**
    * The file system through which the repair must make its changes, so that the backup covers them.
    */
-  readonly keeping: BackupFileSystem
+  readonly backupFs: BackupFileSystem
   /**
    * Marks the backup as finished, after the repair.
    *
@@ -70,15 +70,15 @@ export function beginBackup(
     readonly backupDir?: string | undefined
   },
   { command, changes, findings, createsDirectory }: BackupPlan,
-): BegunBackup {
+): OpenBackup {
   const { fs, now } = options
   const parent =
     options.backupDir === undefined ? target.dir : join(options.backupDir, basename(target.dir))
   if (options.backupDir !== undefined) {
-    refuseStrangerInDataRoot(fs, options.backupDir, '--backup-dir')
+    refuseForeignDir(fs, options.backupDir, '--backup-dir')
   }
-  const backupDir = backupFolderIn(fs, parent, now, target.dir)
-  const keeping = new BackupFileSystem(fs, {
+  const backupDir = backupDirIn(fs, parent, now, target.dir)
+  const backupFs = new BackupFileSystem(fs, {
     partitionDir: target.dir,
     backupDir,
     command,
@@ -88,8 +88,8 @@ export function beginBackup(
     logStartOffset: ifIntact(() => logStartOf(fs, target.dir)),
   })
   try {
-    keeping.keepAhead(changes, reasons(target, findings, command))
-    keeping.begin()
+    backupFs.keepAhead(changes, reasons(target, findings, command))
+    backupFs.begin()
   } catch (error) {
     if (!(error instanceof StorageIoError) || error instanceof SharedFileError) throw error
     throw new StorageIoError(
@@ -103,9 +103,9 @@ export function beginBackup(
       },
     )
   }
-  const shown =
-    options.backupDir === undefined ? join(target.shown, basename(backupDir)) : backupDir
-  return { keeping, finish: () => (keeping.finish() === undefined ? undefined : shown) }
+  const displayPath =
+    options.backupDir === undefined ? join(target.displayPath, basename(backupDir)) : backupDir
+  return { backupFs, finish: () => (backupFs.finish() === undefined ? undefined : displayPath) }
 }
 
 /**
@@ -143,5 +143,5 @@ function reasons(
   for (const { file, message } of findings) {
     if (!byFile.has(file)) byFile.set(file, message)
   }
-  return (name) => byFile.get(join(target.shown, name)) ?? `kafkats ${command}`
+  return (name) => byFile.get(join(target.displayPath, name)) ?? `kafkats ${command}`
 }

@@ -13,17 +13,20 @@ import {
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { epochsIn, type RoutineContext, segmentsOf } from './routine.ts'
+import { epochsIn, type RoutineContext, segmentsBeforeRepair } from './routine.ts'
 
 /**
  * Whether this is a dry run beside a running writer, and closing the log would make this change
  * anyway. Closing completes the indexes of the active segment, the leader epochs and the producer
  * snapshots, and raises the recovery point. `context` gives the files before and after the repair.
  */
-export function isWritersOwn({ path, sizeBefore }: FileChange, context: RoutineContext): boolean {
+export function isMadeByClosingWriter(
+  { path, sizeBefore }: FileChange,
+  context: RoutineContext,
+): boolean {
   if (!isDryRunBesideWriter(context.before, context.dir)) return false
   const { dir, before, after } = context
-  const active = segmentsOf(context).bases.at(-1) ?? 0n
+  const active = segmentsBeforeRepair(context).bases.at(-1) ?? 0n
   const log = join(dir, logFileName(active))
   if (before.stat(log)?.size !== after.stat(log)?.size) return false
   if (basename(path) === RECOVERY_POINT_CHECKPOINT_NAME)
@@ -32,7 +35,7 @@ export function isWritersOwn({ path, sizeBefore }: FileChange, context: RoutineC
     )
   const { kind, baseOffset = -1n } = parseFileName(basename(path)) ?? {}
   if (kind === 'leader-epochs')
-    return segmentsOf(context).areKept && epochsIn(before, path) !== undefined
+    return segmentsBeforeRepair(context).areKept && epochsIn(before, path) !== undefined
   if (kind === 'log' || kind === 'kraft-snapshot') return false
   if (kind === 'snapshot') return baseOffset >= active || sizeBefore === undefined
   return baseOffset === active

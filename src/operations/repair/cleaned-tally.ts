@@ -19,10 +19,10 @@ const COUNT_POSITION = 57
  * partition of any size. A cleaned file then has the right size, but no valid content. Call
  * {@link begin} before the cleaner runs.
  */
-export class CleanedTally extends ForwardingFileSystem {
+export class CleanerOutputCounter extends ForwardingFileSystem {
   #isCounting = false
   /** The number of bytes of the current batch that have not been written yet. */
-  #bytesToCome = 0
+  #batchBytesLeft = 0
   batches = 0
   records = 0
 
@@ -43,10 +43,10 @@ export class CleanedTally extends ForwardingFileSystem {
    */
   #count(piece: Uint8Array): void {
     const view = asBuffer(piece)
-    const isRest = this.#bytesToCome > 0
-    if (!isRest) this.#bytesToCome = LOG_OVERHEAD_BYTES + view.readInt32BE(SIZE_POSITION)
-    this.#bytesToCome -= view.length
-    if (isRest) return
+    const isContinuation = this.#batchBytesLeft > 0
+    if (!isContinuation) this.#batchBytesLeft = LOG_OVERHEAD_BYTES + view.readInt32BE(SIZE_POSITION)
+    this.#batchBytesLeft -= view.length
+    if (isContinuation) return
     this.batches++
     if (view.readInt8(MAGIC_POSITION) >= 2) this.records += view.readInt32BE(COUNT_POSITION)
   }

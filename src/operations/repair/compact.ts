@@ -4,7 +4,7 @@
  * counts for the result, and the second changes the disk.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { CleanedTally } from './cleaned-tally.ts'
+import { CleanerOutputCounter } from './cleaned-tally.ts'
 import {
   cleanableRange,
   type CleanableRange,
@@ -96,8 +96,8 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
   let heldBy: CleanerBound = { kind: 'active-segment' }
   let recordsWithoutKey = 0
   // Only the run in memory gets a `counter`, and only that run sets the variables above.
-  const compact = ({ fs, permit }: Permitted, tally?: CleanedTally): RepairOutcome =>
-    withWriter({ fs: tally ?? fs, permit }, target, options, (writer) => {
+  const compact = ({ fs, permit }: Permitted, counter?: CleanerOutputCounter): RepairOutcome =>
+    withWriter({ fs: counter ?? fs, permit }, target, options, (writer) => {
       const { log } = writer
       restoreHighWatermark(fs, target, log)
       const range = cleanableRange(log, {
@@ -109,35 +109,35 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
         loaded: log.loadFindings,
         findings: [],
       }
-      if (tally !== undefined) {
+      if (counter !== undefined) {
         cleanable = range
         heldBy = cleanerBound(log, options.now)
       }
       if (range.cleanableBytes === 0) return outcome
       const { firstUncleanableOffset } = range
       const before =
-        tally === undefined
+        counter === undefined
           ? []
           : log.segments
               .filter(({ baseOffset }) => baseOffset < firstUncleanableOffset)
               .map(countSegment)
       writer.offsets.beforeRewrite()
-      tally?.begin()
+      counter?.begin()
       // Until the cleaner offset is checkpointed, the mark lets readers distinguish the gaps of
       // this pass from lost segments.
       const unmark = markPass(log, firstUncleanableOffset)
       const result = log.clean(range)
       writer.offsets.set({ cleanerOffset: result.endOffset })
       unmark()
-      if (tally !== undefined) {
-        const taken = before.filter(({ baseOffset }) => baseOffset < result.endOffset)
-        recordsWithoutKey = taken.reduce((sum, { withoutKey }) => sum + withoutKey, 0)
+      if (counter !== undefined) {
+        const cleanedSegments = before.filter(({ baseOffset }) => baseOffset < result.endOffset)
+        recordsWithoutKey = cleanedSegments.reduce((sum, { withoutKey }) => sum + withoutKey, 0)
         cleaned = {
           ...result,
-          batchesBefore: taken.reduce((sum, { batches }) => sum + batches, 0),
-          batchesAfter: tally.batches,
-          recordsBefore: taken.reduce((sum, { records }) => sum + records, 0),
-          recordsAfter: tally.records,
+          batchesBefore: cleanedSegments.reduce((sum, { batches }) => sum + batches, 0),
+          batchesAfter: counter.batches,
+          recordsBefore: cleanedSegments.reduce((sum, { records }) => sum + records, 0),
+          recordsAfter: counter.records,
         }
       }
       const removes = cleaned !== null && cleaned.recordsAfter < cleaned.recordsBefore
@@ -148,13 +148,13 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
     })
   const result = runRepair(target, options, {
     command: 'compact',
-    plan: (trial) => compact(trial, new CleanedTally(trial.fs)),
+    plan: (trial) => compact(trial, new CleanerOutputCounter(trial.fs)),
     act: (disk) => compact(disk),
   })
   return {
     ...result,
     settings,
-    cleanable: cleanable ?? NOTHING,
+    cleanable: cleanable ?? EMPTY_RANGE,
     cleaned,
     heldBy,
     recordsWithoutKey,
@@ -198,7 +198,7 @@ function cleanerBound(log: Log, now: bigint): CleanerBound {
     : { kind: 'young-segment', offset: young.baseOffset, newest: young.largestTimestamp }
 }
 
-const NOTHING: CleanableRange = {
+const EMPTY_RANGE: CleanableRange = {
   firstDirtyOffset: 0n,
   firstUncleanableOffset: 0n,
   cleanBytes: 0,

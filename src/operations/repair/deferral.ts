@@ -45,13 +45,13 @@ export function deferralOf(
  * directory except for raising its recovery point.
  */
 export function changesOnlySideFiles({ dir, changes, before, after }: PlannedChanges): boolean {
-  const points = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
-  const pointIn = (fs: FileSystem): bigint | undefined =>
-    findCheckpointed(fs, points, basename(dir))
+  const checkpointPath = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
+  const recoveryPointIn = (fs: FileSystem): bigint | undefined =>
+    findCheckpointed(fs, checkpointPath, basename(dir))
   const mayWait = ({ path }: FileChange): boolean => {
-    if (path !== points) return dirname(path) === dir && !path.endsWith(LOG_SUFFIX)
-    const raised = pointIn(after)
-    return raised !== undefined && raised >= (pointIn(before) ?? 0n)
+    if (path !== checkpointPath) return dirname(path) === dir && !path.endsWith(LOG_SUFFIX)
+    const raised = recoveryPointIn(after)
+    return raised !== undefined && raised >= (recoveryPointIn(before) ?? 0n)
   }
   return changes.every(mayWait)
 }

@@ -10,13 +10,13 @@ import { errorJsonOf, type PartitionError } from '../../sources/error-json.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
-import { LockedRoots } from './locked-roots.ts'
+import { LockedLogDirs } from './locked-roots.ts'
 import { PlansAhead } from './plans-ahead.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
-import { carryingDryRun, type RepairOptions } from './run.ts'
+import { withSharedDryRunOverlay, type RepairOptions } from './run.ts'
 import type { SideRepairKind } from './side-plan.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
-import { dataRootOf, inStoredCase } from '../../storage/index.ts'
+import { logDirOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
@@ -64,7 +64,7 @@ export interface RepairObservers extends EachObservers {
     | undefined
 }
 
-interface EachChoice<O extends RepairOptions> {
+interface RepairEachOptions<O extends RepairOptions> {
   /** The partitions to repair. By default they are all partitions of the source. */
   readonly targets?: readonly PartitionPath[]
   /**
@@ -83,7 +83,7 @@ interface EachChoice<O extends RepairOptions> {
  * A result that is not reported yet, because the new files of its partition are still drafts: they
  * have temporary names until they have been synced.
  */
-interface Unreported {
+interface PendingResult {
   readonly index: number
   readonly target: PartitionPath
   readonly result: RepairResult
@@ -91,7 +91,7 @@ interface Unreported {
 }
 
 /** The maximum number of results that wait before their drafts are synced and renamed. */
-const GROUP_SIZE = 500
+const MAX_PENDING_RESULTS = 500
 
 /** Repairs each partition of a source, with the configs that the metadata log has for its topic. */
 export async function repairEach<O extends RepairOptions>(
@@ -99,7 +99,7 @@ export async function repairEach<O extends RepairOptions>(
   options: O,
   repair: (target: PartitionPath, options: O) => RepairResult,
   observers: RepairObservers,
-  choice: EachChoice<O> = {},
+  choice: RepairEachOptions<O> = {},
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
   const { targets = repairTargets(source), locksEach = false, kind } = choice
@@ -109,19 +109,19 @@ export async function repairEach<O extends RepairOptions>(
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   survey(source, 'partitions', { created: targets })
   // In a dry run of several partitions, each one sees the changes of the earlier ones.
-  const carrying = isList(paths, targets) ? carryingDryRun(options) : options
+  const sharedOptions = isList(paths, targets) ? withSharedDryRunOverlay(options) : options
   const isMany = targets.length > 1 && !locksEach
-  const roots = new LockedRoots(carrying, isMany ? targets.length : 1)
+  const logDirs = new LockedLogDirs(sharedOptions, isMany ? targets.length : 1)
   const plans =
     isMany && kind !== undefined ? new PlansAhead(kind, source, targets, options) : undefined
 
-  const unreported: Unreported[] = []
+  const unreported: PendingResult[] = []
   const reported = new Map<number, RepairResult | PartitionError>()
   /** Gives the drafts their final names, and then reports the results that waited for that. */
   const report = async (): Promise<void> => {
-    roots.locked?.nameDrafts()
+    logDirs.locked?.renameDrafts()
     for (const { index, target, result, notes } of unreported.splice(0)) {
-      if (roots.failureOf(target.dir) !== undefined) continue
+      if (logDirs.failureOf(target.dir) !== undefined) continue
       for (const text of notes) options.onLoss?.(text)
       try {
         reported.set(index, await around(() => consequences?.addTo(result, target) ?? result))
@@ -143,14 +143,14 @@ export async function repairEach<O extends RepairOptions>(
     if (plan === undefined) return undefined
     let result: RepairResult | undefined
     try {
-      result = roots.apply(given, plan)
-      const target = { ...given, fs: roots.locked ?? given.fs }
+      result = logDirs.apply(given, plan)
+      const target = { ...given, fs: logDirs.locked ?? given.fs }
       if (result !== undefined) unreported.push({ index, target, result, notes: plan.notes })
     } finally {
       if (
         result === undefined ||
-        roots.locked?.hasDrafts !== true ||
-        unreported.length >= GROUP_SIZE
+        logDirs.locked?.hasDrafts !== true ||
+        unreported.length >= MAX_PENDING_RESULTS
       )
         await report()
     }
@@ -158,21 +158,21 @@ export async function repairEach<O extends RepairOptions>(
   }
 
   /** Plans and repairs a partition in this thread. */
-  const repairWhole = async (given: PartitionPath): Promise<RepairResult> => {
+  const repairWithoutPlan = async (given: PartitionPath): Promise<RepairResult> => {
     await report()
     const config = settingsOf(given.dir, options.config).applied
     return around((acceptLoss) => {
-      roots.settle(dataRootOf(options.fs, given.dir))
-      const lockedRoot = roots.locked
-      const fs = lockedRoot ?? carrying.fs
-      const target = lockedRoot === undefined ? given : { ...given, fs }
+      logDirs.settle(logDirOf(options.fs, given.dir))
+      const lockedLogDir = logDirs.locked
+      const fs = lockedLogDir ?? sharedOptions.fs
+      const target = lockedLogDir === undefined ? given : { ...given, fs }
       try {
-        const result = repair(target, { ...carrying, fs, lockedRoot, config, acceptLoss })
+        const result = repair(target, { ...sharedOptions, fs, lockedLogDir, config, acceptLoss })
         return consequences?.addTo(result, target) ?? result
       } catch (error) {
         // The user may now be asked for consent, and no write may be pending while the question
         // waits.
-        if (error instanceof LossNotAcceptedError) roots.close()
+        if (error instanceof LossNotAcceptedError) logDirs.close()
         throw error
       }
     })
@@ -180,29 +180,29 @@ export async function repairEach<O extends RepairOptions>(
 
   let results: OneOrList<RepairResult>
   try {
-    results = await eachPartition(
+    results = await runOnEachPartition(
       paths,
       targets,
-      async (target, index) => (await applyPlan(target, index)) ?? repairWhole(target),
+      async (target, index) => (await applyPlan(target, index)) ?? repairWithoutPlan(target),
       {
         ...observers,
         between: async (all, done) =>
-          (roots.locked?.isLocked === true ? betweenLocked : between)?.(all, done),
+          (logDirs.locked?.isLocked === true ? betweenLocked : between)?.(all, done),
       },
     )
   } finally {
     const stopped = plans?.close()
-    roots.close()
+    logDirs.close()
     await report()
     for (const target of targets) {
-      const failure = roots.failureOf(target.dir)
+      const failure = logDirs.failureOf(target.dir)
       if (failure !== undefined) observers.onFailure?.(failure, target)
     }
     await stopped
   }
   if (!('length' in results)) return results
   return results.map((result, i) => {
-    const failure = roots.failureOf(targets[i]?.dir ?? '')
+    const failure = logDirs.failureOf(targets[i]?.dir ?? '')
     if (failure === undefined || 'error' in result) return reported.get(i) ?? result
     return { partition: result.partition, error: errorJsonOf(failure) }
   })
@@ -214,14 +214,14 @@ function failed(
   { onFailure }: EachObservers,
 ): PartitionError {
   onFailure?.(error, target)
-  return { partition: target.shown, error: errorJsonOf(error) }
+  return { partition: target.displayPath, error: errorJsonOf(error) }
 }
 
 /**
  * Does some work on each partition in turn. If the result is a list, a partition that fails gets an
  * error entry and does not stop the others.
  */
-export async function eachPartition<T extends RepairTarget, R>(
+export async function runOnEachPartition<T extends RepairTarget, R>(
   paths: readonly string[],
   targets: readonly T[],
   work: (target: T, index: number) => R | Promise<R>,

@@ -1,4 +1,4 @@
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
 import type { FileSystem } from '../../storage/index.ts'
 
 /**
@@ -13,6 +13,6 @@ export function endOfBatches(
   startOf: (size: number) => number = () => 0,
 ): bigint | undefined {
   let end: bigint | undefined
-  for (const batch of believedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
+  for (const batch of uncheckedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
   return end
 }

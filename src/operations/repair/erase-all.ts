@@ -13,12 +13,15 @@ import {
   withComparisons,
 } from '../../sources/read/where/condition-terms.ts'
 import type {
-  Comparison,
-  Condition,
+  FieldComparison,
+  WhereCondition,
   Expression,
 } from '../../sources/read/where/condition-syntax.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
-import { filterOf, type Search } from '../../sources/read/mistaken-conditions/look-ahead.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
+import {
+  conditionFilterOf,
+  type Search,
+} from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { type EraseSelection, needsSearch, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
@@ -31,19 +34,19 @@ import type { OffsetSet } from './offset-set.ts'
  * @param selected the offsets that would be erased from each partition
  */
 export async function checkSelectingAll(
-  selected: ReadonlyMap<RecordSource, OffsetSet>,
+  selected: ReadonlyMap<PartitionSource, OffsetSet>,
   selection: EraseSelection,
 ): Promise<string | undefined> {
   if (!needsSearch(selection)) return undefined
   const conditions = selection.filter?.options.conditions ?? []
   const search = searchOf([...selected.keys()], { offsets: [] })
-  const findLeft = (parts: readonly Expression[]): ReturnType<Search> =>
-    search(filterOf(parts), {
+  const findUnselected = (parts: readonly Expression[]): ReturnType<Search> =>
+    search(conditionFilterOf(parts), {
       accepts: ({ source, record: { offset } }) =>
         selected.get(source)?.covers(offset, offset) !== true,
     })
-  const leavesAny = (await findLeft([])) !== undefined
-  if (leavesAny && (conditions.length === 0 || (await findLeft([ALWAYS])))) return undefined
+  const leavesAny = (await findUnselected([])) !== undefined
+  if (leavesAny && (conditions.length === 0 || (await findUnselected([ALWAYS])))) return undefined
   await refuseNestedFields(search, conditions)
   const subject = conditions.length === 0 ? 'the filters select' : '--where selects'
   return leavesAny
@@ -55,7 +58,10 @@ export async function checkSelectingAll(
  * Throws InvalidArgumentError if a record is selected only because a field that a condition
  * compares with a single value is a list or an object.
  */
-async function refuseNestedFields(search: Search, conditions: readonly Condition[]): Promise<void> {
+async function refuseNestedFields(
+  search: Search,
+  conditions: readonly WhereCondition[],
+): Promise<void> {
   // A list or an object equals no single value. Terms such as `a != 1`, which are true of an absent
   // field, are therefore true of such a field too.
   const terms = conditions
@@ -69,7 +75,7 @@ async function refuseNestedFields(search: Search, conditions: readonly Condition
       withComparisons(expression, (it) => withoutNested.get(it.comparison) ?? it.comparison),
     )
     for (const { comparison } of terms) {
-      if (!(await search(filterOf([spared, isNested(comparison)], ignoreCase)))) continue
+      if (!(await search(conditionFilterOf([spared, isNested(comparison)], ignoreCase)))) continue
       const path = comparison.path.text
       throw new InvalidArgumentError(
         `--where selects every record, so nothing was changed: ${path} is a list or an object, and --where does not look inside it`,
@@ -85,7 +91,7 @@ async function refuseNestedFields(search: Search, conditions: readonly Condition
  * Returns an expression that is true if the compared field is a list or an object. It relies on the
  * empty pattern, which matches every value except null, lists and objects.
  */
-function isNested({ path }: Comparison): Expression {
+function isNested({ path }: FieldComparison): Expression {
   return not({
     kind: 'or',
     parts: [

@@ -4,15 +4,18 @@
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import type { RecordFilter } from '../../sources/read/filter.ts'
-import { SAMPLE_RECORDS } from '../../sources/read/hinted-source.ts'
-import { type Erasing, refuseMistakes } from '../../sources/read/mistaken-conditions/check.ts'
-import { filterOf, lookAhead } from '../../sources/read/mistaken-conditions/look-ahead.ts'
+import { HINT_SAMPLE_RECORDS } from '../../sources/read/hinted-source.ts'
+import { type EraseFacts, refuseMistakes } from '../../sources/read/mistaken-conditions/check.ts'
+import {
+  conditionFilterOf,
+  proofSearchesOf,
+} from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { findUntried, refuseUnparsed } from '../../sources/read/mistaken-conditions/unparsed.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { checkSelectingAll } from './erase-all.ts'
@@ -21,7 +24,7 @@ import { type EraseSelection, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
 /** The offsets that would be erased from each partition. */
-type Selected = ReadonlyMap<RecordSource, OffsetSet>
+type Selected = ReadonlyMap<PartitionSource, OffsetSet>
 
 type Refusal = InvalidArgumentError | WrongRecordsError
 
@@ -30,7 +33,7 @@ interface FilterFindings {
    * The partitions in which `--where` could not be applied, because no value in the selected range
    * is JSON.
    */
-  readonly unparsed: ReadonlySet<RecordSource>
+  readonly unparsed: ReadonlySet<PartitionSource>
   /**
    * Notes for the user about the topics that would lose every record, and those that may need a
    * decoder.
@@ -71,7 +74,7 @@ export async function checkFilters(
     }
   }
 
-  const unparsed = new Set<RecordSource>()
+  const unparsed = new Set<PartitionSource>()
   if (filter?.hasUnparsed === true) {
     await forEachTopic(async (own) => {
       const sources = [...own.keys()]
@@ -90,12 +93,12 @@ export async function checkFilters(
   if (isPart && refusals.size === 0)
     await refuseMistakesIn(selected, selection, { selectsAll: false })
   const notes: string[] = []
-  const unmatched = new Map<string, RecordSource[]>()
+  const unmatched = new Map<string, PartitionSource[]>()
   await forEachTopic(async (own, topic) => {
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
     if (!hasMatches) unmatched.set(topic, [...own.keys()])
     const refuseMissedKeys = hasMatches ? refuseSecondKeyForm : refuseUncomparedKeys
-    if (!isKafkasOwn(topic)) await refuseMissedKeys([...own.keys()], selection)
+    if (!isKafkaInternalTopic(topic)) await refuseMissedKeys([...own.keys()], selection)
     const note = hasMatches ? await checkSelectingAll(own, selection) : undefined
     await refuseMistakesIn(own, selection, { selectsAll: note !== undefined, isPart })
     if (note !== undefined) notes.push(isPart ? `in ${topic}, ${note}` : note)
@@ -103,7 +106,7 @@ export async function checkFilters(
   const [first] = refusals
   if (first !== undefined) {
     const others = [...topics.keys()].filter((topic) => !refusals.has(topic))
-    throw inTopic(...first, waysOn([...refusals.keys()].sort(), others.sort()))
+    throw inTopic(...first, adviceAfterRefusal([...refusals.keys()].sort(), others.sort()))
   }
   // The search itself suggests a decoder only if it has selected nothing at all, so the other case
   // is handled here.
@@ -117,7 +120,7 @@ export async function checkFilters(
  * seem to need.
  */
 async function decoderNotes(
-  topics: ReadonlyMap<string, readonly RecordSource[]>,
+  topics: ReadonlyMap<string, readonly PartitionSource[]>,
   filter: RecordFilter,
   decoding: Decoding,
 ): Promise<string[]> {
@@ -125,9 +128,9 @@ async function decoderNotes(
   if (options === undefined) return []
   const hints: { readonly topic: string; readonly hint: string }[] = []
   for (const [topic, sources] of topics) {
-    if (isKafkasOwn(topic)) continue
-    let left = SAMPLE_RECORDS
-    const found = await searchOf(sources, { offsets: [] })(filterOf([]), {
+    if (isKafkaInternalTopic(topic)) continue
+    let left = HINT_SAMPLE_RECORDS
+    const found = await searchOf(sources, { offsets: [] })(conditionFilterOf([]), {
       accepts: ({ record }) => --left === 0 || decoding.hintFor(record, options) !== undefined,
     })
     const hint = found && decoding.hintFor(found.record, options)
@@ -142,20 +145,23 @@ async function decoderNotes(
 async function refuseMistakesIn(
   selected: Selected,
   selection: EraseSelection,
-  erasing: Erasing,
+  erasing: EraseFacts,
 ): Promise<void> {
   const { filter } = selection
   if (filter?.findings === undefined) return
   const sources = [...selected.keys()]
   // Erased records are gone, so all records of the partitions are examined for signs of a mistake,
   // and not only a sample.
-  const all = lookAhead(sources, { includesDeleted: true, isolation: 'read_uncommitted' }).selected
+  const all = proofSearchesOf(sources, {
+    includesDeleted: true,
+    isolation: 'read_uncommitted',
+  }).selected
   await refuseMistakes(filter, { all, early: all, selected: searchOf(sources, selection) }, erasing)
 }
 
 /** Returns a refusal that names its topic, with `nextSteps` added to its hint. */
-function inTopic(topic: string, error: Refusal, ways: string): Refusal {
-  const hint = error.hint === undefined ? ways : `${error.hint}. As it is, ${ways}`
+function inTopic(topic: string, error: Refusal, nextSteps: string): Refusal {
+  const hint = error.hint === undefined ? nextSteps : `${error.hint}. As it is, ${nextSteps}`
   // The message of a WrongRecordsError already names the partition.
   if (error instanceof WrongRecordsError) return new WrongRecordsError(error.message, { hint })
   return new InvalidArgumentError(`in ${topic}, ${error.message}`, { hint })
@@ -165,11 +171,11 @@ function inTopic(topic: string, error: Refusal, ways: string): Refusal {
  * Returns the advice on how to proceed after some topics were refused. It lists all the other
  * topics, because the RE2 expression of `--topic` cannot exclude one.
  */
-function waysOn(refused: readonly string[], others: readonly string[]): string {
+function adviceAfterRefusal(refused: readonly string[], others: readonly string[]): string {
   const own = refused.length === 1 ? 'needs a command of its own' : 'need commands of their own'
-  const ways = `${namesText(refused)} ${own}`
-  if (others.length === 0) return ways
+  const nextSteps = `${namesText(refused)} ${own}`
+  if (others.length === 0) return nextSteps
   const values = others.every(isValidTopicName) ? [others.join(',')] : others
   const flags = values.map((it) => `--topic ${shellQuoted(it)}`).join(' ')
-  return `${ways}; for the other topics, give ${flags}`
+  return `${nextSteps}; for the other topics, give ${flags}`
 }

@@ -43,25 +43,25 @@ interface CopySearch {
    */
   readonly isDamaged: boolean
   /** The stray, future and deleted directories of the partition, which are searched as well. */
-  readonly setAside: readonly string[]
+  readonly retiredDirs: readonly string[]
 }
 
 /**
  * Searches the files that hold batches of a partition but are not part of its log, and returns
  * those that have or may have selected records.
  */
-export async function findRemaining(
+export async function findRemainingCopies(
   target: PartitionPath,
-  { selection, decoding, decoded, isDamaged, setAside }: CopySearch,
+  { selection, decoding, decoded, isDamaged, retiredDirs }: CopySearch,
 ): Promise<RemainingCopy[]> {
   const offsets = OffsetSet.of(selection.offsets)
   // The ranges of offsets cannot be looked up in a copy as in the log, so the whole file is read,
   // and the offsets are tested afterwards.
   const whole = { ...selection, offsets: [] }
   const remaining: RemainingCopy[] = []
-  const copies: (Place & { readonly form: CopyForm })[] = [
+  const copies: (CopyLocation & { readonly form: CopyForm })[] = [
     ...copiesOf(target, isDamaged),
-    ...copiesSetAside(target, setAside, offsets),
+    ...copiesInRetiredDirs(target, retiredDirs, offsets),
   ]
   for (const { form, ...copy } of copies) {
     if (form === 'packed') {
@@ -89,19 +89,19 @@ export async function findRemaining(
   return remaining
 }
 
-type Place = Pick<RemainingCopy, 'directory' | 'file' | 'backup'>
+type CopyLocation = Pick<RemainingCopy, 'directory' | 'file' | 'backup'>
 
 /** Lists the files with batches in the partition's stray, future and deleted directories. */
-function copiesSetAside(
+function copiesInRetiredDirs(
   { fs, dir }: PartitionPath,
-  setAside: readonly string[],
+  retiredDirs: readonly string[],
   offsets: OffsetSet,
-): (Place & { readonly form: CopyForm })[] {
+): (CopyLocation & { readonly form: CopyForm })[] {
   const ownId = topicIdIn(fs, dir)
   // In an earlier topic of the same name, the same offsets belong to other records.
   const isOfOtherTopic = (other: string): boolean =>
     ownId !== undefined && (topicIdIn(fs, resolve(other)) ?? ownId) !== ownId
-  return setAside
+  return retiredDirs
     .filter((directory) => offsets.runCount === 0 || !isOfOtherTopic(directory))
     .flatMap((directory) =>
       copiesOf({ fs, dir: resolve(directory) }, true).map((copy) => ({ directory, ...copy })),
@@ -116,7 +116,7 @@ export function remainingErrors(
   partition: string,
   copies: readonly RemainingCopy[],
 ): KafkatsError[] {
-  const dirOf = ({ directory = partition, backup }: Place): string =>
+  const dirOf = ({ directory = partition, backup }: CopyLocation): string =>
     backup !== null && isAbsolute(backup) ? backup : join(directory, backup ?? '')
   const groups = Map.groupBy(copies, (copy) => `${dirOf(copy)}\0${removalHint(partition, copy)}`)
   return [...groups.values()].flatMap((own) => {
@@ -137,7 +137,7 @@ export function remainingErrors(
   })
 }
 
-function removalHint(partition: string, { directory, backup, file }: Place): string {
+function removalHint(partition: string, { directory, backup, file }: CopyLocation): string {
   if (backup !== null)
     return 'delete that backup once you no longer need its other records, or the repair that it can undo'
   if (!isClearedByRecovery(file))

@@ -4,13 +4,13 @@
  * one, or a segment that was renamed or gzipped.
  */
 import { basename } from 'node:path'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { ReadOnlyFile } from '../../sources/objects/read-only-mount.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { knownBaseOffset } from '../../sources/read/damage.ts'
 import type { ReadEvent, SourceSelection } from '../../sources/read/record-pass.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import { mayHoldSelected, SelectedRecords } from '../../sources/read/selected-records.ts'
 import { type FileSystem, type LogWalk, type OpenFile, openWalk } from '../../storage/index.ts'
@@ -27,19 +27,24 @@ export function copySource(
   partition: PartitionPath,
   openFile: () => OpenFile,
   offsets: OffsetSet,
-): RecordSource {
+): PartitionSource {
   return {
     name: partition.name,
     topic: partition.topic,
     partition: partition.partition,
     // The decoders look for their schemas beside this partition directory.
-    folder: partition,
+    partitionDir: partition,
     sizeInBytes: undefined,
     isBeingWritten: () => false,
     open: (selection) => {
       const file = openFile()
       const walk = openWalk(file, { read: 'checked' })
-      const events = eventsOf({ file, walk }, selection, offsets, isKafkasOwn(partition.topic))
+      const events = eventsOf(
+        { file, walk },
+        selection,
+        offsets,
+        isKafkaInternalTopic(partition.topic),
+      )
       return {
         isDone: false,
         next: () => events.next().value,
@@ -64,14 +69,14 @@ interface Unpacked {
 
 /** Decompresses a gzipped file. Throws StoreError if the temporary directory has no room. */
 export async function unpack(fs: FileSystem, path: string): Promise<Unpacked> {
-  const { LooseContents } = await import('../../sources/mount/loose-contents.ts')
-  const contents = new LooseContents(
-    (walk) => Promise.resolve(resultOf(walk)),
+  const { StandaloneContents } = await import('../../sources/mount/loose-contents.ts')
+  const contents = new StandaloneContents(
+    (walk) => Promise.resolve(walkToEndSync(walk)),
     undefined,
     () => undefined,
   )
   try {
-    const { bytes, damage } = await contents.read(fs, { shown: path, file: path })
+    const { bytes, damage } = await contents.read(fs, { displayPath: path, file: path })
     return {
       open: () => new ReadOnlyFile(path, bytes),
       isDamaged: damage !== undefined,

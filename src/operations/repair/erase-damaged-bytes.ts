@@ -28,7 +28,7 @@ import type { OffsetSet } from './offset-set.ts'
  */
 const MAX_SEARCHED_BYTES = 64 * 1024 * 1024
 
-interface DamagedBytes {
+interface DamagedRange {
   readonly file: OpenFile
   readonly position: number
   readonly end: number
@@ -39,7 +39,7 @@ interface DamagedBytes {
   readonly hasCompression: boolean
 }
 
-interface Wanted {
+interface WantedRecords {
   /** The part of the user's filter that needs no decoder. */
   readonly filter: RecordFilter | undefined
   /** The selected offsets. An empty set selects any offset. */
@@ -57,8 +57,8 @@ interface Wanted {
  * text that every selected record contains.
  */
 export function mayHoldRecord(
-  { file, position, end, hasCompression }: DamagedBytes,
-  { filter, offsets, isInternal }: Wanted,
+  { file, position, end, hasCompression }: DamagedRange,
+  { filter, offsets, isInternal }: WantedRecords,
 ): boolean {
   const length = end - position
   if (length <= LEGACY_HEADER_V0_BYTES || isZero(file, position, end)) return false

@@ -8,17 +8,17 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type EncodedKey, findEncodedKey } from '../../formats/decode/decoder-hint.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { type FilterOptions, RecordFilter, type Wanted } from '../../sources/read/filter.ts'
+import { type FilterOptions, RecordFilter, type WantedBytes } from '../../sources/read/filter.ts'
 import { keyFormHint, wordsOfKey } from '../../sources/read/key-form.ts'
-import { filterOf } from '../../sources/read/mistaken-conditions/look-ahead.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import { conditionFilterOf } from '../../sources/read/mistaken-conditions/look-ahead.ts'
+import type { PartitionSource } from '../../sources/read/record-source.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 
 /**
  * The number of records that are sampled at each end of a partition. Both ends are sampled because
  * the producers may have changed their serializer.
  */
-const END_RECORDS = 100
+const SAMPLED_RECORDS_PER_END = 100
 
 /** The forms of the keys in a sample of a topic. */
 interface KeyForms {
@@ -37,7 +37,7 @@ interface KeyForms {
  * @param sources the partitions of one topic, in which the selection matches nothing
  */
 export async function refuseUncomparedKeys(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   selection: EraseSelection,
 ): Promise<void> {
   const { options } = selection.filter ?? {}
@@ -59,8 +59,10 @@ export async function refuseUncomparedKeys(
   const found = await search(candidatesOf(options, keys), {
     accepts: ({ record }) => {
       const words = new Set(wordsOfKey(record.innerKey ?? record.key ?? ''))
-      const held = keys.filter((_, index) => wanted[index]?.every((word) => words.has(word)))
-      hint = otherFieldsHint(record, keys) && otherFieldsHint(record, held)
+      const containedKeys = keys.filter((_, index) =>
+        wanted[index]?.every((word) => words.has(word)),
+      )
+      hint = otherFieldsHint(record, keys) && otherFieldsHint(record, containedKeys)
       return hint !== undefined
     },
   })
@@ -78,7 +80,7 @@ export async function refuseUncomparedKeys(
  * @param sources the partitions of one topic, in which the selection has matches
  */
 export async function refuseSecondKeyForm(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   selection: EraseSelection,
 ): Promise<void> {
   const { options } = selection.filter ?? {}
@@ -111,7 +113,7 @@ export async function refuseSecondKeyForm(
  * Returns a filter for the records whose keys may hold one of the user's keys in any form. It looks
  * for the first word of each key, and ignores case.
  */
-function candidatesOf(options: FilterOptions, keys: readonly Wanted[]): RecordFilter {
+function candidatesOf(options: FilterOptions, keys: readonly WantedBytes[]): RecordFilter {
   const keyPattern = new RegExp(keys.map((key) => wordsOfKey(key)[0] ?? '').join('|'), 'i')
   return new RecordFilter({ ...options, keys: undefined, keyPattern })
 }
@@ -130,7 +132,7 @@ function endsWithValue(key: Buffer, text: Buffer): boolean {
 }
 
 async function sampleKeyForms(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   options: FilterOptions,
 ): Promise<KeyForms> {
   let [keyCount, encodedCount, hasOtherFields] = [0, 0, false]
@@ -144,9 +146,9 @@ async function sampleKeyForms(
     hasOtherFields ||= otherFieldsHint(record, options.keys) !== undefined
   }
   for (const source of sources) {
-    for (const end of [{ offsets: [] }, { offsets: [], last: END_RECORDS }]) {
-      let left = END_RECORDS
-      await searchOf([source], end)(filterOf([]), {
+    for (const end of [{ offsets: [] }, { offsets: [], last: SAMPLED_RECORDS_PER_END }]) {
+      let left = SAMPLED_RECORDS_PER_END
+      await searchOf([source], end)(conditionFilterOf([]), {
         accepts: ({ record }) => {
           add(record)
           return --left === 0
@@ -166,7 +168,7 @@ async function sampleKeyForms(
  */
 function otherFieldsHint(
   { key, innerKey }: LogRecord,
-  wanted: readonly Wanted[] | undefined,
+  wanted: readonly WantedBytes[] | undefined,
 ): string | undefined {
   const hint = key === null ? undefined : keyFormHint(key, wanted)
   return hint && innerKey ? keyFormHint(innerKey, wanted) : hint

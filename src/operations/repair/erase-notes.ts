@@ -10,9 +10,9 @@ import {
   backupsElsewhere,
   LOG_SUFFIX,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
-import { backupFoldersOf, shownBackup } from '../../sources/locate/backup-manifests.ts'
+import { backupDirsOf, backupDisplayPath } from '../../sources/locate/backup-manifests.ts'
 import { foreignCopiesIn } from './erase-places.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
@@ -25,7 +25,7 @@ export function remainingCopyNotes(
   { backup, dryRun }: RepairOptions,
 ): string[] {
   const holds = dryRun ? 'would still hold' : 'still holds'
-  const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
+  const { topic = '', partition = 0 } = parsePartitionDir(basename(dir)) ?? {}
   const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
   const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
   const known =
@@ -45,14 +45,17 @@ export function remainingCopyNotes(
  * is needed only if nothing was erased and backups are on: an erasure removes these files, and
  * `--no-backup` searches them.
  */
-export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOptions): string[] {
+export function leftoverNotes(
+  { dir, displayPath }: RepairTarget,
+  { fs, backup }: RepairOptions,
+): string[] {
   if (!backup) return []
   const names = fs
     .list(dir)
     .filter((name) => parseFileName(name)?.kind === 'log' && !name.endsWith(LOG_SUFFIX))
   if (names.length === 0) return []
   return [
-    `such records may still be in ${namesText(names)}, which "${repairCommand('recover', shown, '--no-backup')}" clears away`,
+    `such records may still be in ${namesText(names)}, which "${repairCommand('recover', displayPath, '--no-backup')}" clears away`,
   ]
 }
 
@@ -62,17 +65,17 @@ export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOp
  * deleted directories (`retiredDirs`). With `--no-backup` all of those are searched, except backups
  * that cannot be reached.
  */
-export function unsearchedCopies(
+export function unsearchedCopyNotes(
   target: RepairTarget,
   { fs, backup }: RepairOptions,
-  setAside: readonly string[],
+  retiredDirs: readonly string[],
 ): string[] {
-  const { dir, shown } = target
+  const { dir, displayPath } = target
   const paths = backup
     ? [
-        ...backupFoldersOf(fs, dir).map(({ path }) => shownBackup(target, path)),
-        ...foreignCopiesIn({ fs, dir }).map((name) => join(shown, name)),
-        ...setAside,
+        ...backupDirsOf(fs, dir).map(({ path }) => backupDisplayPath(target, path)),
+        ...foreignCopiesIn({ fs, dir }).map((name) => join(displayPath, name)),
+        ...retiredDirs,
       ]
     : []
   // Deleting a backup leaves its parent directory. If that is missing too, the backup may be on a
@@ -107,15 +110,15 @@ export function revivedKeyNotes(keys: readonly Buffer[]): string[] {
  * @param lastOffsets the last offsets of the batches that stay in the log without records
  */
 export function emptyBatchNotes(
-  { shown }: RepairTarget,
+  { displayPath }: RepairTarget,
   lastOffsets: readonly bigint[],
   logEndOffset: bigint,
 ): string[] {
   const isAtEnd = lastOffsets.at(-1) === logEndOffset - 1n
   return [
     isAtEnd &&
-      `the last batch of ${shown} stays without records, because it holds the log end. Until another record is appended, a consumer that uses kafka-go may read the partition again, and kafkajs fetches without a pause`,
+      `the last batch of ${displayPath} stays without records, because it holds the log end. Until another record is appended, a consumer that uses kafka-go may read the partition again, and kafkajs fetches without a pause`,
     lastOffsets.length > 1 &&
-      `${lastOffsets.length} batches of ${shown} stay without records, because a sequence, an open transaction or the log end needs them. A consumer that uses kafka-go fails where two follow each other`,
+      `${lastOffsets.length} batches of ${displayPath} stay without records, because a sequence, an open transaction or the log end needs them. A consumer that uses kafka-go fails where two follow each other`,
   ].filter((note) => note !== false)
 }

@@ -4,10 +4,10 @@
  * because erased records may survive there.
  */
 import { basename, join } from 'node:path'
-import { backupFoldersOf } from '../../sources/locate/backup-manifests.ts'
+import { backupDirsOf } from '../../sources/locate/backup-manifests.ts'
 import { findLikeness } from '../../sources/locate/log-likeness.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   type FileSystem,
   LOG_SUFFIX,
   parseFileName,
@@ -38,7 +38,7 @@ export interface CopyFile {
  */
 export type CopyForm = 'batches' | 'gzipped' | 'packed'
 
-interface Folder {
+interface Directory {
   readonly fs: FileSystem
   readonly dir: string
 }
@@ -49,10 +49,10 @@ interface Folder {
  * @param withSegments whether to list the live segments too
  */
 export function copiesOf(
-  folder: Folder,
+  directory: Directory,
   withSegments: boolean,
 ): (CopyFile & { readonly form: CopyForm })[] {
-  const { fs, dir } = folder
+  const { fs, dir } = directory
   const names = fs.list(dir).sort()
   // The bytes that a recovery would truncate, and the segments that an unfinished swap replaces,
   // are in files with the names of live segments.
@@ -60,10 +60,10 @@ export function copiesOf(
     withSegments || names.some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))
   const beside = names
     .filter((name) => takesSegments || !isSegment(name))
-    .filter((name) => !isBackup(folder, name))
-    .flatMap((name) => copiesAt(folder, name))
+    .filter((name) => !isBackup(directory, name))
+    .flatMap((name) => copiesAt(directory, name))
     .map((copy) => ({ ...copy, backup: null }))
-  const kept = backupFoldersOf(fs, dir).flatMap(({ path, isInside }) =>
+  const kept = backupDirsOf(fs, dir).flatMap(({ path, isInside }) =>
     fs
       .list(path)
       .sort()
@@ -77,12 +77,12 @@ export function copiesOf(
  * Lists the entries of a partition directory that are or contain copies made by hand or by another
  * program. No recovery removes those.
  */
-export function foreignCopiesIn(folder: Folder): string[] {
-  return folder.fs
-    .list(folder.dir)
+export function foreignCopiesIn(directory: Directory): string[] {
+  return directory.fs
+    .list(directory.dir)
     .sort()
-    .filter((name) => !isClearedByRecovery(name) && !isBackup(folder, name))
-    .filter((name) => copiesAt(folder, name).length > 0)
+    .filter((name) => !isClearedByRecovery(name) && !isBackup(directory, name))
+    .filter((name) => copiesAt(directory, name).length > 0)
 }
 
 /**
@@ -98,16 +98,16 @@ function isSegment(name: string): boolean {
   return LOG_COPY.test(name) && name.endsWith(LOG_SUFFIX)
 }
 
-function isBackup({ fs, dir }: Folder, name: string): boolean {
-  return name.startsWith(BACKUP_FOLDER_PREFIX) && fs.stat(join(dir, name))?.isFile === false
+function isBackup({ fs, dir }: Directory, name: string): boolean {
+  return name.startsWith(BACKUP_DIR_PREFIX) && fs.stat(join(dir, name))?.isFile === false
 }
 
 /**
  * Lists the copies at a path in the directory, recursively. A symbolic link is not followed,
  * because its bytes are not in the directory, and it may lead to the log itself.
  */
-function copiesAt(folder: Folder, file: string): { file: string; form: CopyForm }[] {
-  const { fs, dir } = folder
+function copiesAt(directory: Directory, file: string): { file: string; form: CopyForm }[] {
+  const { fs, dir } = directory
   const [path, name] = [join(dir, file), basename(file)]
   // A lock file must not be opened, because closing it would release the locks of this process.
   // Indexes and Kafka's other files hold no batches.
@@ -115,7 +115,7 @@ function copiesAt(folder: Folder, file: string): { file: string; form: CopyForm 
   const stat = fs.stat(path)
   if (stat?.isDirectory === true) {
     const names = fs.list(path).sort()
-    return names.flatMap((each) => copiesAt(folder, join(file, each)))
+    return names.flatMap((each) => copiesAt(directory, join(file, each)))
   }
   if (stat?.isFile !== true) return []
   if (LOG_COPY.test(name)) return [{ file, form: 'batches' }]

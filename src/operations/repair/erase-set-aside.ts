@@ -5,14 +5,14 @@
  */
 import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import { logDirectoryAt, mayBelongToSameNode } from '../../internal-topics/placement/directories.ts'
 import { earlierTopics } from '../../internal-topics/placement/mirror-directory.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import {
-  parsePartitionFolder,
-  partitionFolderName,
-  REPLACED_TOPICS_FOLDER,
+  parsePartitionDir,
+  partitionDirName,
+  REPLACED_TOPICS_DIR,
   topicIdIn,
 } from '../../storage/index.ts'
 
@@ -24,14 +24,16 @@ import {
  */
 export function earlierPartitions(source: Source, byOffset: boolean): PartitionPath[] {
   const { fs, topics } = source
-  return source.chosen.flatMap((root) => {
-    if (root.kind !== 'data-root' || topics === undefined) return []
-    const chosen = byOffset ? root.partitions.filter(({ topic }) => topics.has(topic)) : []
+  return source.chosen.flatMap((logDir) => {
+    if (logDir.kind !== 'data-root' || topics === undefined) return []
+    const chosen = byOffset ? logDir.partitions.filter(({ topic }) => topics.has(topic)) : []
     const ids = new Set(chosen.map(({ dir }) => topicIdIn(fs, dir)))
     return topics
-      .chosenOf(ifIntact(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
-      .flatMap((topic) => earlierTopics(fs, root.dir, topic))
-      .flatMap((dir) => ifIntact(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [])
+      .chosenOf(ifIntact(() => fs.list(join(logDir.dir, REPLACED_TOPICS_DIR))) ?? [])
+      .flatMap((topic) => earlierTopics(fs, logDir.dir, topic))
+      .flatMap(
+        (dir) => ifIntact(() => partitionsAt(resolvePath(join(logDir.displayPath, dir), fs))) ?? [],
+      )
       .filter((each) => source.chooses(each) && (!byOffset || ids.has(topicIdIn(fs, each.dir))))
   })
 }
@@ -41,19 +43,19 @@ export function earlierPartitions(source: Source, byOffset: boolean): PartitionP
  * the targets. Each is assigned to the target with which it is searched: the first target of its
  * topic, or otherwise the first of all.
  */
-export function setAsideWithoutPartition(
+export function retiredDirsWithoutTarget(
   source: Source,
   targets: readonly PartitionPath[],
 ): Map<PartitionPath | undefined, string[]> {
   const names = new Set(targets.map(({ name }) => name))
-  const found = source.named.flatMap((root) =>
-    root.kind !== 'data-root'
+  const found = source.named.flatMap((logDir) =>
+    logDir.kind !== 'data-root'
       ? []
-      : root.node.foldersIn(root.dir).flatMap((name) => {
-          const folder = parsePartitionFolder(name)
-          if (folder?.suffix === undefined || !source.chooses(folder)) return []
-          if (names.has(partitionFolderName(folder.topic, folder.partition))) return []
-          return { topic: folder.topic, path: join(root.shown, name) }
+      : logDir.node.partitionDirNamesIn(logDir.dir).flatMap((name) => {
+          const parsedName = parsePartitionDir(name)
+          if (parsedName?.suffix === undefined || !source.chooses(parsedName)) return []
+          if (names.has(partitionDirName(parsedName.topic, parsedName.partition))) return []
+          return { topic: parsedName.topic, path: join(logDir.displayPath, name) }
         }),
   )
   const byTarget = Map.groupBy(
@@ -67,19 +69,20 @@ export function setAsideWithoutPartition(
  * Returns the directories of a partition in a mirror's earlier copies of its topic, including an
  * unfinished copy. Partition 0 also gets the partitions that the present topic does not have.
  */
-function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPath): string[] {
+function earlierDirs({ fs, displayPath, logDir = '', topic, partition }: PartitionPath): string[] {
   const listed = (dir: string): string[] =>
-    (ifIntact(() => fs.list(join(root, dir))) ?? []).sort().map((name) => join(dir, name))
-  return listed(join(REPLACED_TOPICS_FOLDER, topic))
+    (ifIntact(() => fs.list(join(logDir, dir))) ?? []).sort().map((name) => join(dir, name))
+  return listed(join(REPLACED_TOPICS_DIR, topic))
     .flatMap(listed)
     .filter((dir) => {
-      const folder = parsePartitionFolder(basename(dir))
-      if (folder?.topic !== topic) return false
+      const parsedName = parsePartitionDir(basename(dir))
+      if (parsedName?.topic !== topic) return false
       return (
-        folder.partition === partition || (partition === 0 && !fs.exists(join(root, basename(dir))))
+        parsedName.partition === partition ||
+        (partition === 0 && !fs.exists(join(logDir, basename(dir))))
       )
     })
-    .map((dir) => join(shown, '..', dir))
+    .map((dir) => join(displayPath, '..', dir))
 }
 
 /**
@@ -87,23 +90,29 @@ function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPat
  * directories of its node that the user named or that are nearby. In a mirror, the partition's
  * earlier copies are included.
  */
-export function setAsideFolders(target: PartitionPath): string[] {
-  const { fs, shown, name, root, node, namedPaths } = target
-  if (root === undefined || node === undefined) return []
-  const own = logDirectoryAt(fs, root)
+export function retiredDirsOf(target: PartitionPath): string[] {
+  const { fs, displayPath, name, logDir, node, namedPaths } = target
+  if (logDir === undefined || node === undefined) return []
+  const own = logDirectoryAt(fs, logDir)
   const others = [...node.nearbyDirectories, ...namedPaths].filter((path) => {
     const other = logDirectoryAt(fs, resolve(path))
-    return other.meta !== undefined && mayBeOfOneNode(own, other)
+    return other.meta !== undefined && mayBelongToSameNode(own, other)
   })
-  const roots = new Map(others.map((path) => [resolve(path), path])).set(root, join(shown, '..'))
-  const isSetAside = (each: string): boolean => {
-    const folder = parsePartitionFolder(each)
+  const logDirs = new Map(others.map((path) => [resolve(path), path])).set(
+    logDir,
+    join(displayPath, '..'),
+  )
+  const isRetired = (each: string): boolean => {
+    const parsedName = parsePartitionDir(each)
     return (
-      folder?.suffix !== undefined && partitionFolderName(folder.topic, folder.partition) === name
+      parsedName?.suffix !== undefined &&
+      partitionDirName(parsedName.topic, parsedName.partition) === name
     )
   }
-  const strays = [...roots].flatMap(([dir, path]) =>
-    (ifIntact(() => node.foldersIn(dir)) ?? []).filter(isSetAside).map((it) => join(path, it)),
+  const strays = [...logDirs].flatMap(([dir, path]) =>
+    (ifIntact(() => node.partitionDirNamesIn(dir)) ?? [])
+      .filter(isRetired)
+      .map((it) => join(path, it)),
   )
-  return [...strays, ...earlierFolders(target)]
+  return [...strays, ...earlierDirs(target)]
 }

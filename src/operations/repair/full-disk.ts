@@ -4,11 +4,11 @@
  */
 import { basename, dirname } from 'node:path'
 import {
-  dataRootOf,
+  logDirOf,
   type FileChange,
   type FileSystem,
   isOutOfSpace,
-  lockDataRoot,
+  lockLogDir,
   LOG_SUFFIX,
   offsetOfFileName,
   SWAP_SUFFIX,
@@ -71,9 +71,9 @@ function lockIfPossible(
   dir: string,
   options: RepairOptions,
 ): { release(): void } | undefined {
-  const root = dataRootOf(fs, dir)
+  const logDir = logDirOf(fs, dir)
   try {
-    return root === undefined ? undefined : lockDataRoot(fs, root, options)
+    return logDir === undefined ? undefined : lockLogDir(fs, logDir, options)
   } catch (error) {
     if (isOutOfSpace(error)) return undefined
     throw error

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { backupsIn } from '../../sources/locate/backup-manifests.ts'
-import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf, usedSizeOf } from '../../sources/locate/used-sizes.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
@@ -20,7 +20,7 @@ import {
  * Returns the number of bytes by which the segments exceed `retention.bytes`, or 0 if they do not
  * or there is no limit.
  */
-export function excessOf(partition: PartitionPath, settings: ConfigProperties): number {
+export function excessBytesOf(partition: PartitionPath, settings: ConfigProperties): number {
   const { retentionBytes } = parseLogConfig(settings)
   return retentionBytes < 0n ? 0 : Math.max(0, usedBytesOf(partition) - Number(retentionBytes))
 }
@@ -61,6 +61,6 @@ export function oldestSegmentOf(partition: PartitionPath): {
   const end = next ?? segmentEndOf(fs, dir, base)?.nextOffset ?? base
   return {
     bytes: oldest === undefined ? 0 : usedSizeOf(partition, oldest),
-    isCommitted: end <= (rootStateOf(partition)?.highWatermark ?? end),
+    isCommitted: end <= (logDirStateOf(partition)?.highWatermark ?? end),
   }
 }

@@ -11,7 +11,7 @@ import {
   corruptionOf,
   diskFileSystem,
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   META_PROPERTIES_NAME,
   readMetaProperties,
   writeMetaProperties,
@@ -21,13 +21,13 @@ import {
   hasPartitions,
   idsHint,
   metaProblem,
-  namedIds,
+  readableIdsOf,
   modeHint,
 } from '../../sources/start-checks/data-root.ts'
 import { commonId, idsBeside, modeAmong } from '../../sources/start-checks/log-directories.ts'
-import { shownPath, type RepairTarget } from './result.ts'
+import { displayPathOfFile, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
@@ -63,29 +63,29 @@ export interface IdentitySources {
    * Derives the ids of a log directory from the metadata log. Returns undefined if no metadata log
    * can be read.
    */
-  readonly identityOf?: ((root: string) => IdentityInLog | undefined) | undefined
+  readonly identityOf?: ((logDir: string) => IdentityInLog | undefined) | undefined
   /** Returns the ids of all nodes that the metadata log knows. */
-  readonly nodesOf?: ((root: string) => readonly number[]) | undefined
+  readonly nodesOf?: ((logDir: string) => readonly number[]) | undefined
   /**
    * All log directories that the user named, which may include other log directories of the same
    * node.
    */
-  readonly roots?: readonly string[] | undefined
+  readonly logDirs?: readonly string[] | undefined
 }
 
 /**
  * Returns the log directory of a partition if its `meta.properties` must be rebuilt, because a
  * broker would not start with it or the user gave other ids. Otherwise it returns undefined.
  */
-export function rootWithoutIdentity(
+export function logDirWithoutIdentity(
   { dir }: RepairTarget,
   fs: FileSystem = diskFileSystem,
   sources: IdentitySources = {},
 ): string | undefined {
   const parent = dirname(dir)
   // A copy of a log directory may consist of the partition directories alone.
-  const isRoot = isDataRoot(fs, parent) || fs.exists(join(parent, METADATA_FOLDER))
-  return isRoot && identityProblem(fs, parent, sources) !== undefined ? parent : undefined
+  const isParentLogDir = isLogDir(fs, parent) || fs.exists(join(parent, METADATA_DIR_NAME))
+  return isParentLogDir && identityProblem(fs, parent, sources) !== undefined ? parent : undefined
 }
 
 /**
@@ -94,11 +94,11 @@ export function rootWithoutIdentity(
  */
 function identityProblem(
   fs: FileSystem,
-  root: string,
-  { ids: given = {}, roots }: IdentitySources,
+  logDir: string,
+  { ids: given = {}, logDirs }: IdentitySources,
 ): string | undefined {
-  const path = join(root, META_PROPERTIES_NAME)
-  const isKraft = (): boolean => modeAmong(fs, root, roots) === 'kraft'
+  const path = join(logDir, META_PROPERTIES_NAME)
+  const isKraft = (): boolean => modeAmong(fs, logDir, logDirs) === 'kraft'
   // A broker with ZooKeeper writes a missing file itself, so that is a problem only with KRaft or
   // if the user gave ids.
   if (!fs.exists(path))
@@ -107,7 +107,7 @@ function identityProblem(
       : undefined
   const damage = corruptionOf(fs, path, readMetaProperties)
   if (damage !== undefined) return damage
-  const { nodeId = given.nodeId, clusterId = given.clusterId } = namedIds(fs, root)
+  const { nodeId = given.nodeId, clusterId = given.clusterId } = readableIdsOf(fs, logDir)
   if (nodeId !== (given.nodeId ?? nodeId)) return `it names node ${nodeId}`
   if (clusterId !== (given.clusterId ?? clusterId)) return `it names cluster ${clusterId}`
   const meta = readMetaProperties(fs, path)
@@ -129,12 +129,12 @@ export function rebuildMetaProperties(
     readonly now: bigint
   },
 ): void {
-  const root = rootWithoutIdentity(target, overlay, options)
-  if (root === undefined) return
-  const { nodeId, clusterId, directoryId, inLog, mode } = knownIds(overlay, root, options)
+  const logDir = logDirWithoutIdentity(target, overlay, options)
+  if (logDir === undefined) return
+  const { nodeId, clusterId, directoryId, inLog, mode } = knownIds(overlay, logDir, options)
   if (nodeId === undefined) return
-  const path = join(root, META_PROPERTIES_NAME)
-  const reason = identityProblem(overlay, root, options) ?? ''
+  const path = join(logDir, META_PROPERTIES_NAME)
+  const reason = identityProblem(overlay, logDir, options) ?? ''
   if (mode === 'zookeeper') {
     writeZooKeeperMetaProperties(
       overlay,
@@ -143,7 +143,7 @@ export function rebuildMetaProperties(
       Number(options.now),
     )
     rebuilt.set(path, {
-      file: shownPath(target, path),
+      file: displayPathOfFile(target, path),
       message: `the file is rebuilt (${reason}) for broker ${nodeId}, in version 0, which Kafka with ZooKeeper needs`,
     })
     return
@@ -159,7 +159,7 @@ export function rebuildMetaProperties(
   const doubt =
     mode === 'unknown' ? '; it is for KRaft, so remove it if the broker uses ZooKeeper' : ''
   rebuilt.set(path, {
-    file: shownPath(target, path),
+    file: displayPathOfFile(target, path),
     message: `a broker does not start with this file (${reason}), so it is rebuilt: ${node}, with ${cluster}${doubt}`,
   })
 }
@@ -177,20 +177,23 @@ interface KnownIds {
 }
 
 /** Chooses each id from the best source that has it. */
-function knownIds(fs: FileSystem, root: string, sources: IdentitySources): KnownIds {
-  const { ids, identityOf, roots = [] } = sources
-  const named = namedIds(fs, root)
-  const beside = idsBeside(fs, root, roots)
-  const mode = modeAmong(fs, root, roots)
-  const inLog = mode === 'kraft' ? identityOf?.(root) : undefined
-  const nodeId = ids?.nodeId ?? inLog?.nodeId ?? named.nodeId ?? commonId(beside, 'nodeId')
+function knownIds(fs: FileSystem, logDir: string, sources: IdentitySources): KnownIds {
+  const { ids, identityOf, logDirs = [] } = sources
+  const idsInFile = readableIdsOf(fs, logDir)
+  const siblingIds = idsBeside(fs, logDir, logDirs)
+  const mode = modeAmong(fs, logDir, logDirs)
+  const inLog = mode === 'kraft' ? identityOf?.(logDir) : undefined
+  const nodeId = ids?.nodeId ?? inLog?.nodeId ?? idsInFile.nodeId ?? commonId(siblingIds, 'nodeId')
   const placed = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
-  const isTaken = beside.some(({ directoryId }) => directoryId === placed)
+  const isTaken = siblingIds.some(({ directoryId }) => directoryId === placed)
   return {
     nodeId,
     clusterId:
-      ids?.clusterId ?? named.clusterId ?? commonId(beside, 'clusterId') ?? inLog?.clusterId,
-    directoryId: named.directoryId ?? (isTaken ? undefined : placed),
+      ids?.clusterId ??
+      idsInFile.clusterId ??
+      commonId(siblingIds, 'clusterId') ??
+      inLog?.clusterId,
+    directoryId: idsInFile.directoryId ?? (isTaken ? undefined : placed),
     inLog,
     mode,
   }
@@ -201,40 +204,49 @@ function knownIds(fs: FileSystem, root: string, sources: IdentitySources): Known
  * in `meta.properties`.
  * @throws InvalidArgumentError
  */
-export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySources): void {
+export function refuseContradictingIds(
+  fs: FileSystem,
+  logDir: string,
+  sources: IdentitySources,
+): void {
   const { nodeId, clusterId } = sources.ids ?? {}
-  const named = namedIds(fs, root)
-  const beside = idsBeside(fs, root, sources.roots ?? [])
-  const refuse = (problem: string, hint = `leave it out: ${idsHint(fs, root).hint}`): never => {
-    const file = join(root, META_PROPERTIES_NAME)
+  const idsInFile = readableIdsOf(fs, logDir)
+  const siblingIds = idsBeside(fs, logDir, sources.logDirs ?? [])
+  const refuse = (problem: string, hint = `leave it out: ${idsHint(fs, logDir).hint}`): never => {
+    const file = join(logDir, META_PROPERTIES_NAME)
     throw new InvalidArgumentError(`${problem}; nothing was changed`, { file, hint })
   }
   const replace = (key: string): string =>
     `leave the flag out; if the file is wrong, also name a log directory that has the right id, or remove the line ${key}`
   if (nodeId !== undefined) {
-    const nodes = sources.nodesOf?.(root) ?? []
+    const nodes = sources.nodesOf?.(logDir) ?? []
     if (nodes.length > 0 && !nodes.includes(nodeId)) {
       const hint =
         nodes.length === 1
-          ? `leave the flag out, and "${repairCommand('reindex', root)}" takes the id from the metadata log`
+          ? `leave the flag out, and "${repairCommand('reindex', logDir)}" takes the id from the metadata log`
           : 'server.properties has node.id'
       refuse(`--node-id ${nodeId}: the metadata log knows only node ${nodes.join(', ')}`, hint)
     }
-    const isElsewhere = beside.some((other) => other.nodeId === nodeId)
-    if (named.nodeId !== undefined && named.nodeId !== nodeId && !isElsewhere) {
-      const problem = `--node-id ${nodeId}: ${META_PROPERTIES_NAME} still names node ${named.nodeId}`
+    const isElsewhere = siblingIds.some((other) => other.nodeId === nodeId)
+    if (idsInFile.nodeId !== undefined && idsInFile.nodeId !== nodeId && !isElsewhere) {
+      const problem = `--node-id ${nodeId}: ${META_PROPERTIES_NAME} still names node ${idsInFile.nodeId}`
       refuse(
         problem,
-        replace(logDirectoryAt(fs, root).meta?.version === 0 ? 'broker.id' : 'node.id'),
+        replace(logDirectoryAt(fs, logDir).meta?.version === 0 ? 'broker.id' : 'node.id'),
       )
     }
   }
-  if (clusterId === undefined || named.clusterId === undefined) return
+  if (clusterId === undefined || idsInFile.clusterId === undefined) return
   // No cluster has a reserved or malformed id, so such an id in the file may be replaced.
-  const id = parseUuid(named.clusterId)
-  const isElsewhere = beside.some((other) => other.clusterId === clusterId)
-  if (id !== undefined && !isReservedUuid(id) && named.clusterId !== clusterId && !isElsewhere) {
-    const problem = `--cluster-id ${clusterId}: ${META_PROPERTIES_NAME} still names ${named.clusterId}`
+  const id = parseUuid(idsInFile.clusterId)
+  const isElsewhere = siblingIds.some((other) => other.clusterId === clusterId)
+  if (
+    id !== undefined &&
+    !isReservedUuid(id) &&
+    idsInFile.clusterId !== clusterId &&
+    !isElsewhere
+  ) {
+    const problem = `--cluster-id ${clusterId}: ${META_PROPERTIES_NAME} still names ${idsInFile.clusterId}`
     refuse(problem, replace('cluster.id'))
   }
 }
@@ -244,30 +256,30 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
  * unknown or it has no partition to repair. Returns undefined if the file is sound or can be
  * rebuilt.
  */
-export function withoutIdentity(
+export function missingIdentityError(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   sources: IdentitySources,
 ): CorruptCheckpointError | undefined {
-  const problem = isDataRoot(fs, root) ? identityProblem(fs, root, sources) : undefined
+  const problem = isLogDir(fs, logDir) ? identityProblem(fs, logDir, sources) : undefined
   if (problem === undefined) return undefined
-  const { nodeId, clusterId, mode } = knownIds(fs, root, sources)
+  const { nodeId, clusterId, mode } = knownIds(fs, logDir, sources)
   const missing = [
     nodeId === undefined && 'node',
     mode !== 'zookeeper' && clusterId === undefined && 'cluster',
   ]
   const ids = missing.filter((each) => each !== false).join(' and ')
-  if (ids === '' && hasPartitions(fs, root)) return undefined
+  if (ids === '' && hasPartitions(fs, logDir)) return undefined
   const reason = ids === '' ? 'there is no partition' : `no file there has the ${ids}`
-  const isLeftToBroker = mode === 'zookeeper' && !fs.exists(join(root, META_PROPERTIES_NAME))
+  const isLeftToBroker = mode === 'zookeeper' && !fs.exists(join(logDir, META_PROPERTIES_NAME))
   return new CorruptCheckpointError(
-    `${mode === 'zookeeper' ? '' : 'a broker does not start on '}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
+    `${mode === 'zookeeper' ? '' : 'a broker does not start on '}${logDir}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {
-      file: join(root, META_PROPERTIES_NAME),
+      file: join(logDir, META_PROPERTIES_NAME),
       // The hint ignores the ids that the user gave, because the next command must give them again.
       hint: isLeftToBroker
-        ? `the directory is ZooKeeper's, and such a broker writes the file itself; for KRaft, ${adoptNodeCommand(fs, [root])} makes a copy`
-        : modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined })))
+        ? `the directory is ZooKeeper's, and such a broker writes the file itself; for KRaft, ${adoptNodeCommand(fs, [logDir])} makes a copy`
+        : modeHint(mode, idsHint(fs, logDir, knownIds(fs, logDir, { ...sources, ids: undefined })))
             .hint,
     },
   )

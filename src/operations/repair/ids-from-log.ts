@@ -5,9 +5,9 @@
 import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
-import { diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
+import { diskFileSystem, parsePartitionDir } from '../../storage/index.ts'
 import { loadMetadata, nodesIn } from '../../sources/start-checks/metadata-log.ts'
 import type { IdentityInLog } from './identity.ts'
 
@@ -19,11 +19,12 @@ import type { IdentityInLog } from './identity.ts'
  * @param otherLogDirs other log directories of the node, one of which may hold the metadata log
  */
 export function identityFromLog(
-  root: string,
-  beside: readonly string[] = [],
+  logDir: string,
+  otherLogDirs: readonly string[] = [],
 ): IdentityInLog | undefined {
-  const isThere = (dir: string): boolean => diskFileSystem.exists(join(dir, METADATA_FOLDER))
-  const log = [root, ...beside].find(isThere) ?? root
+  const hasMetadataLog = (dir: string): boolean =>
+    diskFileSystem.exists(join(dir, METADATA_DIR_NAME))
+  const log = [logDir, ...otherLogDirs].find(hasMetadataLog) ?? logDir
   const { state: loaded, voters = [], failure } = loadMetadata(diskFileSystem, log) ?? {}
   const state = failure === undefined ? loaded : readDamagedMetadata(diskFileSystem, log)
   if (state === undefined || state.changes === 0) return undefined
@@ -33,7 +34,7 @@ export function identityFromLog(
   return {
     nodeId,
     clusterId: isAlone ? randomUuid() : undefined,
-    directoryOf: (node) => directoryOf(state, node, root),
+    directoryOf: (node) => directoryOf(state, node, logDir),
   }
 }
 
@@ -45,11 +46,11 @@ function logDirsOf(state: MetadataState, nodeId: number): readonly string[] {
  * Returns the `directory.id` that the metadata log assigns to the partitions in `logDir`. It falls
  * back to the node's only directory, because a new node has no partitions yet.
  */
-function directoryOf(state: MetadataState, nodeId: number, root: string): string | undefined {
+function directoryOf(state: MetadataState, nodeId: number, logDir: string): string | undefined {
   const directories = logDirsOf(state, nodeId)
   const topics = new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic]))
-  const placed = diskFileSystem.list(root).flatMap((name) => {
-    const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
+  const placed = diskFileSystem.list(logDir).flatMap((name) => {
+    const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
     const known = topics.get(topic)?.partitions.get(partition)
     return known?.directories[known.replicas.indexOf(nodeId)] ?? []
   })
@@ -61,7 +62,7 @@ function directoryOf(state: MetadataState, nodeId: number, root: string): string
  * Returns the ids of the nodes that the metadata log in `logDir` knows. The list is empty if no
  * metadata log can be read there.
  */
-export function nodesFromLog(root: string): readonly number[] {
-  const metadata = loadMetadata(diskFileSystem, root)
+export function nodesFromLog(logDir: string): readonly number[] {
+  const metadata = loadMetadata(diskFileSystem, logDir)
   return metadata === undefined ? [] : nodesIn(metadata)
 }

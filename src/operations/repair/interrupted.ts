@@ -67,22 +67,22 @@ function hasOnlyKeptBytes(
   { from, bytes, kept }: BackupEntry,
 ): boolean {
   const file = fs.open(path, 'read')
-  let piece: OpenFile | undefined
+  let savedFile: OpenFile | undefined
   try {
     const length = file.size() - from
     if (length < 0 || length > bytes) return false
-    if (kept !== null) piece = fs.open(join(backupDir, kept), 'read')
+    if (kept !== null) savedFile = fs.open(join(backupDir, kept), 'read')
     for (let at = 0; at < length; at += COMPARE_BYTES) {
       const count = Math.min(COMPARE_BYTES, length - at)
       const [found, expected] = [zeroedBuffer(count), zeroedBuffer(count)]
       file.read(found, 0, count, from + at)
-      piece?.read(expected, 0, count, at)
+      savedFile?.read(expected, 0, count, at)
       if (!found.equals(expected) && found.some((byte, i) => byte !== 0 && byte !== expected[i]))
         return false
     }
     return true
   } finally {
-    piece?.close()
+    savedFile?.close()
     file.close()
   }
 }
@@ -92,7 +92,7 @@ function hasOnlyKeptBytes(
  * its own name back. Then the temporary files of the backup's segments are removed, because the
  * next opening of the log would use them to finish the command.
  */
-export function settleRenames(fs: FileSystem, dir: string, { files }: BackupManifest): void {
+export function revertRenames(fs: FileSystem, dir: string, { files }: BackupManifest): void {
   for (const { file, from } of files) {
     const path = join(dir, file)
     const present = presentPath(fs, path)

@@ -6,9 +6,12 @@
  */
 import { basename, dirname } from 'node:path'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { RETENTION } from '../../internal-topics/placement/destination-configs.ts'
-import { keepsDeleted, readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
-import { type ConfigProperties, parsePartitionFolder } from '../../storage/index.ts'
+import { RETENTION_CONFIGS } from '../../internal-topics/placement/destination-configs.ts'
+import {
+  keepsDeletedRecords,
+  readMirrorState,
+} from '../../internal-topics/placement/mirror-state.ts'
+import { type ConfigProperties, parsePartitionDir } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 
@@ -17,10 +20,10 @@ import type { RepairOptions } from './run.ts'
  * of topic are not protected: `__consumer_offsets`, which the mirror compacts itself, and a topic
  * that a client has added to the mirror.
  */
-function isKept({ dir }: RepairTarget, { fs }: RepairOptions): boolean {
-  const [root, topic] = [dirname(dir), parsePartitionFolder(basename(dir))?.topic]
-  if (topic === OFFSETS_TOPIC || !keepsDeleted(fs, root, topic)) return false
-  const { isComplete = null, topics = [] } = readMirrorState(fs, root) ?? {}
+function isInKeepingMirror({ dir }: RepairTarget, { fs }: RepairOptions): boolean {
+  const [logDir, topic] = [dirname(dir), parsePartitionDir(basename(dir))?.topic]
+  if (topic === OFFSETS_TOPIC || !keepsDeletedRecords(fs, logDir, topic)) return false
+  const { isComplete = null, topics = [] } = readMirrorState(fs, logDir) ?? {}
   return isComplete === null || topics.some((each) => each.topic === topic)
 }
 
@@ -38,7 +41,7 @@ export function takesKeptRecords(
   options: RepairOptions,
   names: readonly string[],
 ): boolean {
-  return !givesAny(names, options) && isKept(target, options)
+  return !givesAny(names, options) && isInKeepingMirror(target, options)
 }
 
 /**
@@ -51,7 +54,9 @@ export function withoutClusterLimits(
   options: RepairOptions,
   settings: ConfigProperties,
 ): ConfigProperties {
-  if (!givesAny(RETENTION, options) || !isKept(target, options)) return settings
-  const others = RETENTION.filter((name) => options.config[name] !== options.givenConfig?.[name])
+  if (!givesAny(RETENTION_CONFIGS, options) || !isInKeepingMirror(target, options)) return settings
+  const others = RETENTION_CONFIGS.filter(
+    (name) => options.config[name] !== options.givenConfig?.[name],
+  )
   return { ...settings, ...Object.fromEntries(others.map((name) => [name, '-1'])) }
 }

@@ -24,7 +24,7 @@ import { keptEpochsOf } from './undo-order.ts'
 export function updateLaterBackup(
   fs: FileSystem,
   dir: string,
-  { own, later }: { readonly own: Backup; readonly later: Backup },
+  { restoredBackup, later }: { readonly restoredBackup: Backup; readonly later: Backup },
 ): void {
   const { backupDir, manifest } = later
   const file = fs.list(dir).findLast((name) => name.endsWith(LOG_SUFFIX))
@@ -33,12 +33,12 @@ export function updateLaterBackup(
     const text = `${JSON.stringify({ ...manifest, after, files }, null, 2)}\n`
     replaceFile(fs, join(backupDir, BACKUP_MANIFEST_NAME), Buffer.from(text))
   }
-  const [restored, outdated] = [own.manifest, manifest].map(keptEpochsOf)
+  const [restored, outdated] = [restoredBackup.manifest, manifest].map(keptEpochsOf)
   if (restored === undefined || outdated === undefined) return write(manifest.files)
 
-  const epochs = fs.readFile(join(own.backupDir, restored), MAX_CHECKPOINT_BYTES)
+  const epochs = fs.readFile(join(restoredBackup.backupDir, restored), MAX_CHECKPOINT_BYTES)
   // The epochs are saved under a new name, so that the manifest matches its files at every moment.
-  const kept = `${LEADER_EPOCH_CHECKPOINT_NAME}.${basename(own.backupDir)}`
+  const kept = `${LEADER_EPOCH_CHECKPOINT_NAME}.${basename(restoredBackup.backupDir)}`
   const path = join(backupDir, kept)
   replaceFile(fs, path, epochs)
   LeaderEpochs.open(fs, path).truncateFromStart(BigInt(manifest.logStartOffset ?? 0))

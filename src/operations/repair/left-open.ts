@@ -17,7 +17,7 @@ import { logPlace } from '../../sources/locate/log-place.ts'
  * The contents of the removed end of a log that concern the transactions which are open at the new
  * end.
  */
-interface Remainder {
+interface RemovedTail {
   /**
    * The outcome of each transaction, by producer id. It is null if damage may have destroyed the
    * marker, and absent if the transaction had not ended.
@@ -45,19 +45,23 @@ export function transactionsLeftOpen(
   if (open.length === 0) return []
   const start = { from: logEndOffset, producers }
   // The removed part may have a bad sector. The outcomes are then reported as unknown.
-  const remainder = bestEffort(() => readRemainder(before, target, start))
+  const removedTail = bestEffort(() => readRemovedTail(before, target, start))
   return open.flatMap(({ producerId, producerEpoch, firstOffset }) => {
-    if (isIntact && remainder !== undefined && !remainder.outcomes.has(producerId)) return []
-    const outcome = remainder?.outcomes.get(producerId) ?? null
-    const losesRecords = remainder?.shortened.has(producerId) === true
+    if (isIntact && removedTail !== undefined && !removedTail.outcomes.has(producerId)) return []
+    const outcome = removedTail?.outcomes.get(producerId) ?? null
+    const losesRecords = removedTail?.shortened.has(producerId) === true
     return { producerId, producerEpoch, firstOffset, outcome, losesRecords }
   })
 }
 
-function readRemainder(fs: FileSystem, { dir, node }: RepairTarget, start: ProducersAt): Remainder {
+function readRemovedTail(
+  fs: FileSystem,
+  { dir, node }: RepairTarget,
+  start: ProducersAt,
+): RemovedTail {
   const transactions = new TransactionOutcomes(logPlace({ fs, dir, node }, 'whole'), { start })
   const waiting = new Set(transactions.open.values().map(({ producerId }) => producerId))
-  const { outcomes, shortened }: Remainder = { outcomes: new Map(), shortened: new Set() }
+  const { outcomes, shortened }: RemovedTail = { outcomes: new Map(), shortened: new Set() }
   const end = (
     ended: Pick<LostMarker, 'producerId' | 'outcome'> & { isInDoubt?: boolean },
   ): void => {

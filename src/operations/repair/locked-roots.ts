@@ -5,10 +5,10 @@ import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import {
   changeSideFiles,
   type FileChange,
-  LockedRoot,
+  LockedLogDir,
   MANY_PARTITIONS,
-  readRootState,
-  RisingPoints,
+  readLogDirState,
+  PendingRecoveryPoints,
 } from '../../storage/index.ts'
 import { beginBackup } from './backup.ts'
 import { withLocks } from './locks.ts'
@@ -26,13 +26,13 @@ import type { SidePlan, SideWrite } from './side-plan.ts'
  * run locks nothing, and writes the recovery points to its in-memory file system. The owner must
  * call {@link close}.
  */
-export class LockedRoots {
+export class LockedLogDirs {
   readonly #options: RepairOptions
   readonly #partitionCount: number
   readonly #failures = new Map<string, StorageIoError>()
   #dir: string | undefined
-  #locked: LockedRoot | undefined
-  #dryPoints: RisingPoints | undefined
+  #locked: LockedLogDir | undefined
+  #dryRunRecoveryPoints: PendingRecoveryPoints | undefined
 
   /**
    * @param partitionCount the number of partitions to repair. If it is 1, nothing is held here, and
@@ -47,7 +47,7 @@ export class LockedRoots {
    * The log directory of the current partition, which takes its lock at the first change. It is
    * undefined in a dry run, for a single partition, and outside a log directory.
    */
-  get locked(): LockedRoot | undefined {
+  get locked(): LockedLogDir | undefined {
     return this.#locked
   }
 
@@ -67,8 +67,8 @@ export class LockedRoots {
     const { fs, dryRun } = this.#options
     const defersSyncs = this.#partitionCount >= MANY_PARTITIONS
     this.#dir = dir
-    if (dryRun) this.#dryPoints = new RisingPoints(fs, dir)
-    else this.#locked = new LockedRoot(fs, dir, { defersSyncs })
+    if (dryRun) this.#dryRunRecoveryPoints = new PendingRecoveryPoints(fs, dir)
+    else this.#locked = new LockedLogDir(fs, dir, { defersSyncs })
   }
 
   /**
@@ -78,7 +78,7 @@ export class LockedRoots {
    */
   settle(dir: string | undefined): void {
     this.#enter(dir)
-    this.#dryPoints?.write()
+    this.#dryRunRecoveryPoints?.write()
     this.#locked?.settle()
   }
 
@@ -88,12 +88,16 @@ export class LockedRoots {
    * @returns the result of the repair, or undefined, with nothing changed, if the partition has
    * changed since it was planned
    */
-  apply(target: PartitionPath, { result, write, point }: SidePlan): RepairResult | undefined {
-    this.#enter(target.root)
+  apply(
+    target: PartitionPath,
+    { result, write, recoveryPoint }: SidePlan,
+  ): RepairResult | undefined {
+    this.#enter(target.logDir)
     const backup = write === undefined ? null : this.#write(target, write)
     if (backup === undefined) return undefined
-    const raised = point && (this.#locked ?? this.#dryPoints)?.raise(point)
-    return { ...withPoints(result, target, raised), backup }
+    const raised =
+      recoveryPoint && (this.#locked ?? this.#dryRunRecoveryPoints)?.raise(recoveryPoint)
+    return { ...withCheckpointChange(result, target, raised), backup }
   }
 
   /**
@@ -102,36 +106,36 @@ export class LockedRoots {
    * of date
    */
   #write(target: RepairTarget, write: SideWrite): string | null | undefined {
-    const root = this.#locked
-    const options = { ...this.#options, fs: root ?? this.#options.fs }
+    const lockedLogDir = this.#locked
+    const options = { ...this.#options, fs: lockedLogDir ?? this.#options.fs }
     const { fs } = options
     const change = (): string | null | undefined => {
       const isAsPlanned =
         fingerprint(fs, target.dir) === write.fingerprint &&
-        isDeepStrictEqual(readRootState(fs, target.dir), write.rootState)
+        isDeepStrictEqual(readLogDirState(fs, target.dir), write.logDirState)
       if (!isAsPlanned) return undefined
       const backup = write.backup && beginBackup(target, options, write.backup)
       // A backup records that its repair has finished, so the repair must be durable first, and
       // only the recovery point may be deferred.
-      const deferral = backup?.keeping.hasBegun === true ? 'recovery-point' : 'syncs'
-      if (root === undefined) changeSideFiles(fs, write.change)
-      else root.changeSideFiles(write.change, deferral)
+      const deferral = backup?.backupFs.hasBegun === true ? 'recovery-point' : 'syncs'
+      if (lockedLogDir === undefined) changeSideFiles(fs, write.change)
+      else lockedLogDir.changeSideFiles(write.change, deferral)
       return backup?.finish() ?? null
     }
     options.beforeChange?.()
-    if (root === undefined) return withLocks(fs, target, options, change)
+    if (lockedLogDir === undefined) return withLocks(fs, target, options, change)
     // The partition needs no lock of its own, because every writer first takes the lock of the log
     // directory.
-    root.lock(options)
+    lockedLogDir.lock(options)
     return change()
   }
 
   close(): void {
-    const root = this.#locked
-    this.#dryPoints?.write()
-    this.#dir = this.#locked = this.#dryPoints = undefined
-    root?.close()
-    for (const [dir, failure] of root?.failures ?? []) this.#failures.set(dir, failure)
+    const lockedLogDir = this.#locked
+    this.#dryRunRecoveryPoints?.write()
+    this.#dir = this.#locked = this.#dryRunRecoveryPoints = undefined
+    lockedLogDir?.close()
+    for (const [dir, failure] of lockedLogDir?.failures ?? []) this.#failures.set(dir, failure)
   }
 }
 
@@ -139,7 +143,7 @@ export class LockedRoots {
  * Corrects the result's entry for the recovery point checkpoint. A plan has not seen the recovery
  * points of the other partitions, so it cannot know the size of that file.
  */
-function withPoints(
+function withCheckpointChange(
   result: RepairResult,
   target: RepairTarget,
   change: FileChange | undefined,

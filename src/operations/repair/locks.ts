@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { dataRootOf, type FileSystem, lockDataRoot, PartitionLock } from '../../storage/index.ts'
+import { logDirOf, type FileSystem, lockLogDir, PartitionLock } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 
 /**
@@ -10,12 +10,12 @@ import type { RepairTarget } from './result.ts'
 export function withLocks<T>(
   fs: FileSystem,
   { dir, node }: RepairTarget,
-  options: Parameters<typeof lockDataRoot>[2],
+  options: Parameters<typeof lockLogDir>[2],
   work: () => T,
 ): T {
-  const root = dataRootOf(fs, dir)
+  const logDir = logDirOf(fs, dir)
   const locking = { ...options, lockLeftovers: node?.lockLeftoversIn(dirname(dir)) }
-  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, locking)
+  const logDirLock = logDir === undefined ? undefined : lockLogDir(fs, logDir, locking)
   let lock: PartitionLock | undefined
   try {
     lock = PartitionLock.acquire(fs, dir)
@@ -24,7 +24,7 @@ export function withLocks<T>(
     try {
       lock?.release()
     } finally {
-      rootLock?.release()
+      logDirLock?.release()
     }
   }
 }

@@ -13,12 +13,12 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
   offsetOfFileName,
-  PartitionOffsets,
+  OwnCheckpointOffsets,
   readConfirmedOffsets,
   readStoredStart,
   segmentBases,
 } from '../../storage/index.ts'
-import type { LogRange } from './removed-records.ts'
+import type { LogStartAndEnd } from './removed-records.ts'
 
 /**
  * Returns the log start offset: the stored one, or the base offset of the first segment if that is
@@ -34,7 +34,7 @@ export function logStartOf(fs: FileSystem, dir: string): bigint {
  * this one was not visible to it. Raising the start again would hide the records of that older
  * backup.
  */
-export function withoutLaterStart(manifest: BackupManifest, log: LogRange): BackupManifest {
+export function withoutLaterStart(manifest: BackupManifest, log: LogStartAndEnd): BackupManifest {
   const { command, files, checkpoints = {}, logStartOffset } = manifest
   const start = highest(
     BigInt(logStartOffset ?? checkpoints[LOG_START_OFFSET_CHECKPOINT_NAME] ?? 0),
@@ -82,13 +82,13 @@ export function hidesRecords(
  * stored in the partition directory, the offset is raised again, so that records which a program
  * has deleted since stay deleted.
  */
-export function keepingOwnStart(fs: FileSystem, dir: string, restore: () => void): void {
+export function preservingLogStart(fs: FileSystem, dir: string, restore: () => void): void {
   const { logStartOffset } = readConfirmedOffsets(fs, dir)
   restore()
   const restored = readConfirmedOffsets(fs, dir)
   if (logStartOffset === undefined || (restored.logStartOffset ?? 0n) >= logStartOffset) return
   closeAfter(Log.load(dir, { fs, readOnly: true, logStartOffset }), (log) =>
-    new PartitionOffsets(log, { ...restored, logStartOffset }).write(),
+    new OwnCheckpointOffsets(log, { ...restored, logStartOffset }).write(),
   )
 }
 

@@ -1,14 +1,14 @@
 import assert from 'node:assert'
 import { basename, join } from 'node:path'
 import { CorruptSnapshotError, InvalidArgumentError } from '../../base/errors.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { type FileSystem, replaceFile, segmentBases } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
 import {
   checkSnapshots,
   isSoundSnapshot,
-  isSpare,
+  isSnapshotRedundant,
   lacksStart,
 } from '../../sources/start-checks/metadata-files.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
@@ -16,7 +16,7 @@ import { MetadataCopy, newestFirst } from '../../sources/locate/metadata-copy.ts
 import { findConflict, findDivergence } from '../../sources/locate/metadata-history.ts'
 import { ranked } from '../../sources/locate/replicas.ts'
 import { resolvePath } from '../../sources/locate/resolve-path.ts'
-import { type RepairFinding, type RepairTarget, shownPath } from './result.ts'
+import { type RepairFinding, type RepairTarget, displayPathOfFile } from './result.ts'
 
 /**
  * Keeps the KRaft snapshots of a metadata log consistent with a repair of its segments, so that
@@ -54,10 +54,10 @@ export function removeLaterSnapshots(
  */
 export function refuseLostStart(
   { before, after }: Record<'before' | 'after', FileSystem>,
-  { dir, shown }: RepairTarget,
+  { dir, displayPath }: RepairTarget,
 ): void {
   // A copy of a metadata log may have any name, so it is also recognized by its snapshots.
-  const isMetadata = basename(dir) === METADATA_FOLDER || snapshotsIn(before, dir).length > 0
+  const isMetadata = basename(dir) === METADATA_DIR_NAME || snapshotsIn(before, dir).length > 0
   if (!isMetadata || !lacksStart(after, dir) || lacksStart(before, dir)) return
   const [start = 0n] = segmentBases(before, dir)
   const offsets = snapshotsIn(before, dir)
@@ -66,21 +66,21 @@ export function refuseLostStart(
   throw new InvalidArgumentError(
     `nothing was changed, because the metadata log would begin at offset ${segmentBases(after, dir)[0]} without a snapshot of what came before, and Kafka would not start`,
     {
-      file: shown,
+      file: displayPath,
       hint: `the log may begin at offset ${offsets.at(-1) ?? 0} at the latest, and end at offset ${start === 0n ? 0 : offsets[0]} at the earliest`,
     },
   )
 }
 
 /** Throws RepairRefusedError if Kafka would not start with the snapshots of a metadata log. */
-export function refuseUnusableSnapshot(fs: FileSystem, { dir, shown }: RepairTarget): void {
-  if (basename(dir) !== METADATA_FOLDER) return
+export function refuseUnusableSnapshot(fs: FileSystem, { dir, displayPath }: RepairTarget): void {
+  if (basename(dir) !== METADATA_DIR_NAME) return
   const refuse = new FindingReporter(({ severity, message, file, position, hint = '' }) => {
     if (severity !== 'fatal') return
     const reason = new CorruptSnapshotError(message, { file, position })
-    throw new RepairRefusedError(`${shown} was not changed`, reason, hint)
+    throw new RepairRefusedError(`${displayPath} was not changed`, reason, hint)
   })
-  checkSnapshots(fs, shown, refuse)
+  checkSnapshots(fs, displayPath, refuse)
 }
 
 /**
@@ -88,15 +88,16 @@ export function refuseUnusableSnapshot(fs: FileSystem, { dir, shown }: RepairTar
  * the `others`, or removes the damaged one if an older snapshot and the log hold the same records.
  * Throws RepairRefusedError if neither is possible.
  */
-export function mendSnapshots(
+export function repairSnapshots(
   fs: FileSystem,
   target: RepairTarget,
   others: readonly OtherCopy[],
 ): RepairFinding[] {
-  const { dir, shown } = target
+  const { dir, displayPath } = target
   const own = snapshotsIn(fs, dir)
   const damaged = own.slice(own.findLastIndex(({ file }) => isSoundSnapshot(fs, file)) + 1)
-  if (damaged.length === 0 && (basename(dir) !== METADATA_FOLDER || !lacksStart(fs, dir))) return []
+  if (damaged.length === 0 && (basename(dir) !== METADATA_DIR_NAME || !lacksStart(fs, dir)))
+    return []
   const needed = own.at(-1)?.offset ?? 0n
   const findings: RepairFinding[] = []
   const found = findSnapshot(fs, target, others, needed)
@@ -105,12 +106,12 @@ export function mendSnapshots(
     const { from, file } = found
     replaceFile(fs, path, from.fs.readFile(file, from.fs.stat(file)?.size ?? 0))
     findings.push({
-      file: shownPath(target, path),
-      message: `the metadata snapshot is copied from ${from.shown}`,
+      file: displayPathOfFile(target, path),
+      message: `the metadata snapshot is copied from ${from.displayPath}`,
     })
-  } else if (!isSpare(fs, dir, own.at(-damaged.length - 1)?.offset ?? 0n, needed)) {
+  } else if (!isSnapshotRedundant(fs, dir, own.at(-damaged.length - 1)?.offset ?? 0n, needed)) {
     throw new RepairRefusedError(
-      `${shown} was not changed`,
+      `${displayPath} was not changed`,
       new CorruptSnapshotError(
         'its newest metadata snapshot is damaged or lost, and no other copy has one that can take its place',
         { file: damaged.at(-1)?.file ?? dir },
@@ -160,7 +161,8 @@ function findSnapshot(
     ({ offset }) => offset,
   ]).find(
     ({ from, file, offset }) =>
-      isSoundSnapshot(from.fs, file) && (offset >= needed || isSpare(fs, dir, offset, needed)),
+      isSoundSnapshot(from.fs, file) &&
+      (offset >= needed || isSnapshotRedundant(fs, dir, offset, needed)),
   )
 }
 
@@ -178,5 +180,5 @@ function remove(
 ): RepairFinding[] {
   for (const { file } of snapshots.toReversed()) fs.remove(file)
   if (snapshots.length > 0) fs.syncDirectory(target.dir)
-  return snapshots.map(({ file }) => ({ file: shownPath(target, file), message }))
+  return snapshots.map(({ file }) => ({ file: displayPathOfFile(target, file), message }))
 }

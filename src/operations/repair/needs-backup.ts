@@ -8,7 +8,7 @@ import {
   type Backup,
   backupsIn,
   backupsOf,
-  isUnfinished,
+  isBackupUnfinished,
 } from '../../sources/locate/backup-manifests.ts'
 import {
   DELETED_SUFFIX,
@@ -31,7 +31,7 @@ import { writtenSince } from './written-since.ts'
  * @param backupDir the value of `--backup-dir`. It may hold backups of earlier releases, which left
  * no pointer to them in the partition directory.
  */
-export function changesToKeep(
+export function changesToBackUp(
   plan: Pick<RepairResult, 'filesChanged'>,
   changes: readonly FileChange[],
   context: RoutineContext,
@@ -40,12 +40,12 @@ export function changesToKeep(
   const isDiscarded = (change: FileChange, i: number): boolean =>
     isValidIndex(change, plan.filesChanged[i]?.isRoutine === true) ||
     followsAnyCrash(change, context) ||
-    (isRoutine(change, context) && !tellsOfRecords(change, context))
+    (isRoutine(change, context) && !showsLostRecords(change, context))
   if (!changes.every(isDiscarded)) return changes
   const earlier = undoableBackups(context, backupDir)
   if (earlier.length === 0) return []
   // An interrupted repair may have left the only copy of a segment under the name of a deleted one.
-  const isInterrupted = earlier.some((each) => isUnfinished(context.before, each.backupDir))
+  const isInterrupted = earlier.some((each) => isBackupUnfinished(context.before, each.backupDir))
   return isInterrupted ? changes : changes.filter(({ path }) => !path.endsWith(DELETED_SUFFIX))
 }
 
@@ -63,7 +63,7 @@ function isValidIndex({ path }: FileChange, isValid: boolean): boolean {
  * Whether the old file is evidence of lost records: a leader epoch that starts beyond the log end
  * shows that the log was longer.
  */
-function tellsOfRecords({ path }: FileChange, { before, logEndOffset }: RoutineContext): boolean {
+function showsLostRecords({ path }: FileChange, { before, logEndOffset }: RoutineContext): boolean {
   if (basename(path) !== LEADER_EPOCH_CHECKPOINT_NAME) return false
   return epochsIn(before, path)?.some(({ startOffset }) => startOffset > logEndOffset) === true
 }

@@ -25,11 +25,11 @@ function nodesOf({ paths, metadataRecords }: WorkerJob): Map<string, NodeLayout>
   const nodes = new Map<string, NodeLayout>()
   for (const found of source.named) {
     if (found.kind === 'file') continue
-    const root = found.kind === 'data-root' ? found.dir : found.root
-    if (root !== undefined && found.node !== undefined) nodes.set(root, found.node)
+    const logDir = found.kind === 'data-root' ? found.dir : found.logDir
+    if (logDir !== undefined && found.node !== undefined) nodes.set(logDir, found.node)
   }
-  const isSame = [...metadataRecords].every(([root, count]) => {
-    const node = nodes.get(root)
+  const isSame = [...metadataRecords].every(([logDir, count]) => {
+    const node = nodes.get(logDir)
     return node !== undefined && metadataRecordsOf(node) === count
   })
   return isSame ? nodes : undefined

@@ -6,7 +6,7 @@
  */
 import type { Absence } from '../../sources/losses/absence.ts'
 import type { WriterLosses } from '../../sources/losses/writer-losses.ts'
-import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
+import { snapshotCoveredOffset } from '../../sources/start-checks/metadata-files.ts'
 import {
   type Consent,
   ensureLossAccepted,
@@ -48,7 +48,7 @@ export interface Removal {
 }
 
 /** The fields of a result that describe losses for which the user has not asked. */
-type Unnamed = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKeptRecords'>
+type UnrequestedLosses = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKeptRecords'>
 
 /**
  * Returns what a repair takes from a log beyond what the user has asked for, both as the result of
@@ -56,27 +56,27 @@ type Unnamed = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKeptRecords'
  */
 export function judgePlan(
   trial: Trial,
-  { dir, shown }: RepairTarget,
+  { dir, displayPath }: RepairTarget,
   { loaded, isWanted, names, logStartOffset, logStartOffsetBefore, takesKept }: Removal,
   losses: WriterLosses | undefined,
-): TrialResult & { readonly unnamed: Unnamed } {
-  const heldBelow = loaded && heldBySnapshot(trial.fs, dir)
+): TrialResult & { readonly unrequested: UnrequestedLosses } {
+  const heldBelow = loaded && snapshotCoveredOffset(trial.fs, dir)
   const isCutWanted = loaded === undefined || isWanted === true
   // A log start that moves exactly to the end of a loss has passed it only if it also passed intact
   // offsets on the way.
   const isPassed = ({ from, to }: Absence): boolean =>
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
-  const isAsked = (each: Absence): boolean =>
+  const needsConsent = (each: Absence): boolean =>
     !isPassed(each) && each.to > (heldBelow ?? 0n) && names?.(each) !== true
   const { logs, plannedLosses } = trial.judge({
-    heldBelow,
+    snapshotEndOffset: heldBelow,
     isCutWanted,
     lostOffsets: ([log]) => [
-      { dir, lost: loaded && losses?.needingConsent(isCutWanted ? undefined : log, isAsked) },
+      { dir, lost: loaded && losses?.needingConsent(isCutWanted ? undefined : log, needsConsent) },
     ],
   })
   const lost = plannedLosses.flatMap((loss) => loss.lost ?? [])
-  const unnamed = {
+  const unrequested = {
     ...(!isCutWanted && { recordsRemoved: logs[0]?.records ?? 0 }),
     ...(lost.length > 0 && { lost }),
     ...(takesKept === true && { takesKeptRecords: true as const }),
@@ -84,14 +84,14 @@ export function judgePlan(
   const kept = takesKept === true ? [{ dir, records: 0, takesKeptRecords: true }] : []
   return {
     logs,
-    plannedLosses: [...plannedLosses, ...kept].map((loss) => ({ ...loss, dir: shown })),
-    unnamed,
+    plannedLosses: [...plannedLosses, ...kept].map((loss) => ({ ...loss, dir: displayPath })),
+    unrequested,
   }
 }
 
 /** Throws LossNotAcceptedError unless the user has accepted all losses of these plans. */
 export function ensureAccepted(
-  plans: readonly (Unnamed & Pick<RepairResult, 'partition'>)[],
+  plans: readonly (UnrequestedLosses & Pick<RepairResult, 'partition'>)[],
   consent: Consent,
 ): void {
   const plannedLosses = plans.map(

@@ -17,10 +17,10 @@ import {
   checkpointedName,
   diskFileSystem,
   isDryRunBesideWriter,
-  lockDataRoot,
+  lockLogDir,
   OverlayFileSystem,
-  readRootFiles,
-  type RootFiles,
+  freezeLogDirFiles,
+  type FrozenLogDirFiles,
 } from '../../storage/index.ts'
 import type { RepairOptions } from './run.ts'
 import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from './side-plan.ts'
@@ -62,24 +62,24 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead {
     super('plan')
     const { fs, threads } = options
     const nodes = new Map(
-      targets.flatMap(({ root, node }) => (root && node ? [[root, node] as const] : [])),
+      targets.flatMap(({ logDir, node }) => (logDir && node ? [[logDir, node] as const] : [])),
     )
-    const roots = new Map(
+    const logDirs = new Map(
       [...nodes].flatMap(([dir, node]) => {
-        const files = plannableRoot(dir, node, options)
+        const files = plannableLogDir(dir, node, options)
         return files === undefined ? [] : [[dir, files] as const]
       }),
     )
     const plannable = withoutRepeats(targets).map((each) =>
-      each?.root === undefined || roots.has(each.root) ? each : undefined,
+      each?.logDir === undefined || logDirs.has(each.logDir) ? each : undefined,
     )
     const job: WorkerJob = {
       kind: kind.name,
       paths: source.paths,
       metadataRecords: new Map([...nodes].map(([dir, node]) => [dir, metadataRecordsOf(node)])),
-      roots,
+      logDirs,
       targets: plannable.map(
-        (each) => each && { dir: each.dir, shown: each.shown, root: each.root },
+        (each) => each && { dir: each.dir, displayPath: each.displayPath, logDir: each.logDir },
       ),
       ...plainOptions(options),
     }
@@ -91,7 +91,10 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead {
     const hasWorkers = isOnDisk && records <= MAX_METADATA_RECORDS
     const count = targets.length
     const wanted = hasWorkers
-      ? Math.min(count - 1, threads ?? worthWorkers(plannable.filter((each) => each !== undefined)))
+      ? Math.min(
+          count - 1,
+          threads ?? usefulWorkerCount(plannable.filter((each) => each !== undefined)),
+        )
       : 0
     this.#planner = sidePlanner(kind, job, { fs, nodes })
     if (wanted > 0) this.start(Math.min(wanted, allowedThreads('plan', threads) - 1))
@@ -109,7 +112,7 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead {
 }
 
 /** Returns the number of workers that these partitions justify. */
-function worthWorkers(targets: readonly PartitionPath[]): number {
+function usefulWorkerCount(targets: readonly PartitionPath[]): number {
   let worth = targets.length / WORK_PER_WORKER.partitions
   for (const target of targets) {
     if (worth >= THREAD_JOBS.plan.maxWorkers) break
@@ -131,19 +134,19 @@ export function metadataRecordsOf(node: NodeLayout): number | undefined {
  * itself needs a repair or must be refused. Its partitions then get no plans, and the ordinary
  * repair of each deals with that.
  */
-function plannableRoot(
+function plannableLogDir(
   dir: string,
   node: NodeLayout,
   options: RepairOptions,
-): RootFiles | undefined {
+): FrozenLogDirFiles | undefined {
   // Workers read the disk directly, so they would see a running writer's later changes, which the
   // dry run does not.
   if (node.metadata.error !== undefined || isDryRunBesideWriter(options.fs, dir)) return undefined
   try {
     // The plans do not take the lock, so it is tried here in memory, as the first run of a repair
     // does.
-    lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()
-    return readRootFiles(options.fs, dir)
+    lockLogDir(new OverlayFileSystem(options.fs), dir, options).release()
+    return freezeLogDirFiles(options.fs, dir)
   } catch (error) {
     if (error instanceof KafkatsError) return undefined
     throw error

@@ -14,12 +14,12 @@ import type { LostLog } from '../../sources/losses/loss-report.ts'
 import { lostOffsetsOf } from '../../sources/losses/writer-losses.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { lockDataRoot, OverlayFileSystem } from '../../storage/index.ts'
+import { lockLogDir, OverlayFileSystem } from '../../storage/index.ts'
 import { type OneOrList, repairEach, type RepairObservers } from './each.ts'
-import { type RecoverOptions, recoverPartition, RECOVERY } from './recover.ts'
-import { withUnmendedDamage } from './remaining-damage.ts'
+import { type PartitionRecoveryOptions, recoverPartition, RECOVERY } from './recover.ts'
+import { withUnrecoverableDamage } from './remaining-damage.ts'
 import { changedFile, type RepairResult } from './result.ts'
-import { changePartition, type RepairOptions } from './run.ts'
+import { runPartitionChange, type RepairOptions } from './run.ts'
 import { ensureAccepted } from './planned-losses.ts'
 import { canRepair, repairTargets } from './target.ts'
 
@@ -30,23 +30,30 @@ import { canRepair, repairTargets } from './target.ts'
  */
 export function recoverEach(
   source: Source,
-  options: RecoverOptions,
+  options: PartitionRecoveryOptions,
   observers: RepairObservers,
 ): Promise<OneOrList<RepairResult>> {
   const named = source.named.filter((found) => found.kind === 'partition')
-  const gone = [
+  const lostLogs = [
     ...lostDirectories(source),
     ...named.flatMap((path) => (path.hasLog ? [] : (findLostDirectory(path) ?? []))),
   ].filter(({ path }) => !canRepair(path))
-  const goneByDir = new Map(gone.map((each) => [each.path.dir, each]))
-  const repair = (target: PartitionPath, own: RecoverOptions): RepairResult => {
-    const lost = goneByDir.get(target.dir)
-    if (lost !== undefined) return giveUpDirectory(lost, own)
-    return withUnmendedDamage(recoverPartition(target, own), target, own)
+  const lostByDir = new Map(lostLogs.map((each) => [each.path.dir, each]))
+  const repair = (
+    target: PartitionPath,
+    partitionOptions: PartitionRecoveryOptions,
+  ): RepairResult => {
+    const lost = lostByDir.get(target.dir)
+    if (lost !== undefined) return giveUpDirectory(lost, partitionOptions)
+    return withUnrecoverableDamage(
+      recoverPartition(target, partitionOptions),
+      target,
+      partitionOptions,
+    )
   }
   const targets = repairTargets(
     source,
-    [...goneByDir.values()].map(({ path }) => path),
+    [...lostByDir.values()].map(({ path }) => path),
   )
   return repairEach(source, options, repair, observers, { targets, kind: RECOVERY })
 }
@@ -58,7 +65,7 @@ export function recoverEach(
  */
 function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): RepairResult {
   const { fs, dryRun } = options
-  const { dir, shown: partition } = path
+  const { dir, displayPath: partition } = path
   const lost = [lostOffsetsOf(absence, partition)]
   if (!dryRun) ensureAccepted([{ partition, lost }], options)
   const plan = new OverlayFileSystem(fs)
@@ -66,8 +73,8 @@ function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): Re
   const filesChanged = plan.changes().map((change) => changedFile(path, change))
   if (!dryRun) {
     options.beforeChange?.()
-    changePartition(path, options, 'nothing', () => {
-      const lock = lockDataRoot(fs, dirname(dir), options)
+    runPartitionChange(path, options, 'nothing', () => {
+      const lock = lockLogDir(fs, dirname(dir), options)
       try {
         forgetPartition(fs, dir)
       } finally {

@@ -11,32 +11,42 @@ import {
   logFileName,
   type Permitted,
   readingContext,
-  readRootState,
+  readLogDirState,
   segmentBases,
   TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { type Absence, absenceText, findOwnHint, lossError } from '../../sources/losses/absence.ts'
+import {
+  type Absence,
+  absenceText,
+  findOwnHint,
+  absenceError,
+} from '../../sources/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
-import { type RepairFinding, type RepairResult, type RepairTarget, shownPath } from './result.ts'
+import {
+  type RepairFinding,
+  type RepairResult,
+  type RepairTarget,
+  displayPathOfFile,
+} from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
-import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
+import { notLoadedError } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
-import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { isLoadRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { firstError, remainingDamage, withUnmendedDamage } from './remaining-damage.ts'
+import { firstError, remainingDamage, withUnrecoverableDamage } from './remaining-damage.ts'
 import type { SideRepairKind } from './side-plan.ts'
-import { needsThreads, RepairThreads } from './threads.ts'
+import { needsThreads, ChecksumThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
 
-export interface RecoverOptions extends RepairOptions {
+export interface PartitionRecoveryOptions extends RepairOptions {
   /**
    * The offset from which batches are checked. The segments below it are trusted. The default is
    * the recovery point in the log directory's checkpoint, or 0 if there is none.
@@ -48,13 +58,13 @@ export interface RecoverOptions extends RepairOptions {
  * The recovery of a partition in the form that can be planned ahead, when a command recovers many
  * (operations/repair/side-plan.ts).
  */
-export const RECOVERY: SideRepairKind<RecoverOptions> = {
+export const RECOVERY: SideRepairKind<PartitionRecoveryOptions> = {
   name: 'recover',
   repair: recoverPartition,
-  needsWholeRepair: ({ dir }, { fs, recoveryPoint = rootsRecoveryPoint(fs, dir) }) =>
+  needsWholeRepair: ({ dir }, { fs, recoveryPoint = checkpointedRecoveryPoint(fs, dir) }) =>
     needsThreads(dir, { fs, recoveryPoint, withoutIndexes: false }) ||
     segmentEndOf(fs, dir, segmentBases(fs, dir).at(-1) ?? 0n)?.isClean !== true,
-  inspect: withUnmendedDamage,
+  inspect: withUnrecoverableDamage,
 }
 
 /**
@@ -63,50 +73,55 @@ export const RECOVERY: SideRepairKind<RecoverOptions> = {
  * Throws RepairRefusedError if a broker could not load the directory, and LossNotAcceptedError if
  * valid records or the evidence of a loss would be removed. Nothing is changed in either case.
  */
-export function recoverPartition(target: RepairTarget, options: RecoverOptions): RepairResult {
-  const recoveryPoint = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, target.dir)
+export function recoverPartition(
+  target: RepairTarget,
+  options: PartitionRecoveryOptions,
+): RepairResult {
+  const recoveryPoint = options.recoveryPoint ?? checkpointedRecoveryPoint(options.fs, target.dir)
   // The run in memory records in `verifiedLogs` which checksums are right, so that the run on disk
   // need not compute them again. A file that has changed in between is checked again.
-  const threads = RepairThreads.start(target.dir, {
+  const threads = ChecksumThreads.start(target.dir, {
     fs: options.fs,
     threads: options.threads,
     recoveryPoint,
     withoutIndexes: false,
   })
   const { verifiedLogs } = threads
-  const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
+  const uncheckedBelow = firstCheckedBase(options.fs, target.dir, recoveryPoint)
   try {
     const log = { ...target, fs: options.fs }
     const losses = new WriterLosses(log, options.config)
     refuseGzippedEnd(log, losses.missing)
     const lost = losses.absences.filter(isLost)
     const findings = lost.map((each) => ({
-      file: target.shown,
-      message: `${absenceText(each)}; ${findOwnHint(target.shown, each) ?? 'recovery does not bring records back, but --from can'}`,
+      file: target.displayPath,
+      message: `${absenceText(each)}; ${findOwnHint(target.displayPath, each) ?? 'recovery does not bring records back, but --from can'}`,
     }))
     if (lost.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
       findings.push({
-        file: target.shown,
+        file: target.displayPath,
         message:
           'as in a broker, recovery can change the outcome of a transaction whose marker is lost; --from and --salvage keep it',
       })
     }
     const work = recoveryWork(target, options, verifiedLogs)
-    let kept: Finding | undefined
+    let remainingError: Finding | undefined
     const plan: RepairWork['plan'] = (trial) => {
       const outcome = work.plan(trial)
       // Recovery has kept a doubtful batch, so the recovered log is verified. That is done in
       // memory, so that a dry run reports the same.
-      if (verifiedLogs.hasDoubtfulBatch) kept = firstError(target, { ...options, fs: trial.fs })
+      if (verifiedLogs.hasDoubtfulBatch)
+        remainingError = firstError(target, { ...options, fs: trial.fs })
       return outcome
     }
     const result = runRepair(target, options, { ...work, losses, plan })
-    const left = trustedDamage(log, losses.missing, uncheckedBelow, result)
-    if (left.length === 0 && kept !== undefined) left.push(remainingDamage(target.shown, kept))
+    const remainingFindings = uncheckedDamage(log, losses.missing, uncheckedBelow, result)
+    if (remainingFindings.length === 0 && remainingError !== undefined)
+      remainingFindings.push(remainingDamage(target.displayPath, remainingError))
     return {
       ...result,
-      findings: [...result.findings, ...findings, ...left],
-      ...(left.length > 0 && { isStillDamaged: true }),
+      findings: [...result.findings, ...findings, ...remainingFindings],
+      ...(remainingFindings.length > 0 && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
   } finally {
@@ -118,22 +133,24 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
  * Returns a finding for each unchecked segment that ends early. Recovery trusts the segments below
  * the recovery point, but their batch headers show without any checksum that one was cut short.
  */
-function trustedDamage(
+function uncheckedDamage(
   log: RepairTarget & { readonly fs: FileSystem },
   missing: MissingOffsets | undefined,
   uncheckedBelow = 0n,
   { filesChanged }: RepairResult,
 ): RepairFinding[] {
-  const { fs, dir, shown } = log
+  const { fs, dir, displayPath } = log
   const broken = ifIntact(() => missing?.brokenSegments()) ?? []
   return broken.flatMap((base) => {
-    const file = shownPath(log, join(dir, logFileName(base)))
+    const file = displayPathOfFile(log, join(dir, logFileName(base)))
     if (base >= uncheckedBelow || filesChanged.some((each) => each.file === file)) return []
     const { early } = endOfSegmentAt(readingContext(fs, dir), base, {
       read: 'headers',
       isLast: false,
     })
-    return early === undefined ? [] : remainingDamage(shown, { message: early.error.message, file })
+    return early === undefined
+      ? []
+      : remainingDamage(displayPath, { message: early.error.message, file })
   })
 }
 
@@ -142,16 +159,16 @@ function trustedDamage(
  * would end the log before that segment, and may create an empty one in its place.
  */
 function refuseGzippedEnd(
-  log: Parameters<typeof lossError>[0],
+  log: Parameters<typeof absenceError>[0],
   missing: MissingOffsets | undefined,
 ): void {
   const absence = ifIntact(() => {
-    if (missing?.former.names.some((name) => name.endsWith('.gz')) !== true) return undefined
-    return missing.atEnd(missing.former.bases.length > 0 ? undefined : 0n)
+    if (missing?.expected.names.some((name) => name.endsWith('.gz')) !== true) return undefined
+    return missing.atEnd(missing.expected.bases.length > 0 ? undefined : 0n)
   })
-  const hint = absence && findOwnHint(log.shown, absence)
+  const hint = absence && findOwnHint(log.displayPath, absence)
   if (absence === undefined || hint === undefined) return
-  throw new RepairRefusedError('nothing was changed', lossError(log, absence), hint)
+  throw new RepairRefusedError('nothing was changed', absenceError(log, absence), hint)
 }
 
 /**
@@ -171,7 +188,7 @@ function hasAborts(fs: FileSystem, dir: string): boolean {
  */
 export function recoveryWork(
   target: RepairTarget,
-  options: RecoverOptions,
+  options: PartitionRecoveryOptions,
   verifiedLogs: VerifiedLogs,
 ): RepairWork {
   const recover = (files: Permitted): RepairOutcome =>
@@ -198,8 +215,8 @@ export function recoveryWork(
         return recover(trial)
       } catch (error) {
         throwIfNewerBatch(error, target.node)
-        throw isRefusal(error)
-          ? notLoaded(target.shown, error, 'nothing was changed', options.fs)
+        throw isLoadRefusal(error)
+          ? notLoadedError(target.displayPath, error, 'nothing was changed', options.fs)
           : error
       }
     },
@@ -218,12 +235,12 @@ export function recoveryWork(
  */
 function deferralOfRecovery(
   { dir }: RepairTarget,
-  options: RecoverOptions,
+  options: PartitionRecoveryOptions,
   loaded: readonly LoadFinding[],
 ): Deferral {
-  const { recoveryPoint: noted = 0n, cleanShutdown } = readRootState(options.fs, dir) ?? {}
+  const { recoveryPoint: checkpointed = 0n, cleanShutdown } = readLogDirState(options.fs, dir) ?? {}
   // A recovery from an earlier offset first lowers the recovery point, which cannot be deferred.
-  if ((options.recoveryPoint ?? noted) < noted) return 'nothing'
+  if ((options.recoveryPoint ?? checkpointed) < checkpointed) return 'nothing'
   return cleanShutdown === true || loaded.length > 0 ? 'recovery-point' : 'syncs'
 }
 
@@ -231,7 +248,7 @@ function deferralOfRecovery(
  * Returns the base offset of the segment that contains the recovery point, from which on recovery
  * checks batches. Returns undefined if that is the first segment, so that no batch goes unchecked.
  */
-function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigint | undefined {
+function firstCheckedBase(fs: FileSystem, dir: string, recoveryPoint: bigint): bigint | undefined {
   const bases = segmentBases(fs, dir)
   const first = bases.findLastIndex((base) => base <= recoveryPoint)
   return first > 0 ? bases[first] : undefined
@@ -241,9 +258,9 @@ function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigin
  * Returns the partition's recovery point from the checkpoint of its log directory, or 0 if it is
  * unknown. A damaged checkpoint is reported later, when the partition is opened.
  */
-export function rootsRecoveryPoint(fs: FileSystem, dir: string): bigint {
+export function checkpointedRecoveryPoint(fs: FileSystem, dir: string): bigint {
   try {
-    return readRootState(fs, dir)?.recoveryPoint ?? 0n
+    return readLogDirState(fs, dir)?.recoveryPoint ?? 0n
   } catch (error) {
     throwIfMachineFailure(error)
     return 0n

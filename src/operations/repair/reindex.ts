@@ -7,7 +7,7 @@
 import { closeAfter } from '../../base/close-after.ts'
 import { remedyFor, directRemedyFor, salvageHint } from '../../sources/start-checks/remedy.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
-import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { isLoadRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { tryLoading } from '../../sources/start-checks/trial.ts'
 import { WITHOUT_LOG_START } from '../../sources/finding.ts'
 import { basename, dirname, join } from 'node:path'
@@ -19,10 +19,10 @@ import {
 } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import {
-  backupFolderIn,
+  backupDirIn,
   consentHintOfRecover,
   corruptionOf,
-  dataRootOf,
+  logDirOf,
   type FileChange,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -36,11 +36,11 @@ import {
   parseFileName,
   type Permitted,
   type ProducerSnapshotEntry,
-  readRootState,
+  readLogDirState,
   readSnapshotFile,
   readStoredStart,
   replaceFile,
-  RootSession,
+  LogDirSession,
   segmentBases,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
@@ -51,9 +51,14 @@ import {
 import { noTopicIdHint } from '../../sources/locate/topic-ids.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
-import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
 import {
-  changePartition,
+  displayPathOfFile,
+  type RepairFinding,
+  type RepairResult,
+  type RepairTarget,
+} from './result.ts'
+import {
+  runPartitionChange,
   runRepair,
   type RepairOptions,
   type RepairOutcome,
@@ -63,31 +68,31 @@ import {
   missingTopicId,
   rebuildEpochs,
   rebuildPartitionMetadata,
-  rebuildRootCheckpoints,
+  rebuildLogDirCheckpoints,
   type RebuiltSideFiles,
-  type TopicIds,
+  type TopicIdSources,
 } from './side-files.ts'
 import type { SideRepairKind } from './side-plan.ts'
-import { needsThreads, RepairThreads } from './threads.ts'
+import { needsThreads, ChecksumThreads } from './threads.ts'
 import { opensAsTiered } from './tiered.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './locks.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /** The options of {@link reindexPartition}. */
-export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
+export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIdSources {
   /**
    * Whether the user named the log directory, and not only the partition. The files of the log
    * directory are then rebuilt even if the partition is refused.
    */
-  readonly isRootNamed?: boolean | undefined
+  readonly isLogDirNamed?: boolean | undefined
 }
 
 type IsValid = NonNullable<RepairWork['isRoutine']>
 
 /** The kinds of file that can be derived from the batches alone. */
-const DERIVED = ['offset-index', 'time-index', 'txn-index', 'snapshot']
-const NEVER = 2n ** 62n
+const DERIVED_KINDS = ['offset-index', 'time-index', 'txn-index', 'snapshot']
+const NEVER_MS = 2n ** 62n
 const PRODUCER_EXPIRATION_MS = 86_400_000n
 const MAX_DERIVED_BYTES = 0x7fff_ffff
 
@@ -99,7 +104,7 @@ export const REINDEXING: SideRepairKind<ReindexOptions> = {
   name: 'reindex',
   // A plan must not write, but with `isLogDirNamed` a refusal changes the files of the log
   // directory at once.
-  repair: (target, options) => reindexPartition(target, { ...options, isRootNamed: false }),
+  repair: (target, options) => reindexPartition(target, { ...options, isLogDirNamed: false }),
   needsWholeRepair: ({ dir }, { fs }) =>
     needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
 }
@@ -123,7 +128,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   let rebuilt: OverlayFileSystem | undefined
   let isLogWhole = true
   const sideFiles: RebuiltSideFiles = new Map()
-  const threads = RepairThreads.start(target.dir, {
+  const threads = ChecksumThreads.start(target.dir, {
     fs: options.fs,
     threads: options.threads,
     recoveryPoint: 0n,
@@ -146,7 +151,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
           return outcome
         } catch (error) {
           throwIfNewerBatch(error, target.node)
-          throw isRefusal(error) ? refused(options.fs, target, error) : error
+          throw isLoadRefusal(error) ? refusalOf(options.fs, target, error) : error
         }
       },
       act: ({ fs }, changes) => {
@@ -159,8 +164,8 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       verifiedLogs,
     })
   } catch (error) {
-    const isRoot = options.isRootNamed === true && error instanceof RepairRefusedError
-    throw isRoot ? afterRootFiles(target, options, error) : error
+    const isLogDir = options.isLogDirNamed === true && error instanceof RepairRefusedError
+    throw isLogDir ? rebuildLogDirFilesOnly(target, options, error) : error
   } finally {
     threads.close()
   }
@@ -170,27 +175,27 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
  * Rebuilds the files of the log directory for a partition that was refused.
  * @returns the refusal, reworded to name the files that were rebuilt
  */
-function afterRootFiles(
+function rebuildLogDirFilesOnly(
   target: RepairTarget,
   options: ReindexOptions,
   refusal: RepairRefusedError,
 ): RepairRefusedError {
   const { fs, dryRun } = options
-  const root = dataRootOf(fs, target.dir)
-  if (root === undefined) return refusal
-  RootSession.refuseBroker(fs, root, options)
+  const logDir = logDirOf(fs, target.dir)
+  if (logDir === undefined) return refusal
+  LogDirSession.refuseBroker(fs, logDir, options)
   const overlay = new OverlayFileSystem(fs)
   const rebuilt: RebuiltSideFiles = new Map()
-  rebuildRootCheckpoints(target, overlay, rebuilt)
+  rebuildLogDirCheckpoints(target, overlay, rebuilt)
   rebuildMetaProperties(target, overlay, rebuilt, options)
   if (rebuilt.size === 0) return refusal
   const changes = overlay.changes().filter(({ path }) => rebuilt.has(path))
   const replace = (): void => replaceDerived(target, fs, changes, overlay, options)
-  if (!dryRun) changePartition(target, options, 'nothing', replace)
+  if (!dryRun) runPartitionChange(target, options, 'nothing', replace)
   const names = changes.map(({ path }) => basename(path)).join(' and ')
   const were = changes.length === 1 ? 'was' : 'were'
   return new RepairRefusedError(
-    `${target.shown} cannot be indexed as it is, so only ${names} ${dryRun ? 'would be' : were} rebuilt`,
+    `${target.displayPath} cannot be indexed as it is, so only ${names} ${dryRun ? 'would be' : were} rebuilt`,
     refusal.reason,
     adviceOf(refusal) ?? '',
   )
@@ -202,7 +207,7 @@ function changedLogIn(overlay: OverlayFileSystem): FileChange | undefined {
 
 function isDerived(name: string): boolean {
   const parsed = parseFileName(name)
-  return parsed !== undefined && parsed.suffix === '' && DERIVED.includes(parsed.kind)
+  return parsed !== undefined && parsed.suffix === '' && DERIVED_KINDS.includes(parsed.kind)
 }
 
 /**
@@ -220,12 +225,12 @@ function rebuild(
 ): RepairOutcome & { readonly isLogWhole: boolean } {
   const { dir } = target
   const { verifiedLogs, sideFiles } = options
-  const root = dataRootOf(overlay, dir)
-  if (root !== undefined) RootSession.refuseBroker(overlay, root, options)
-  rebuildRootCheckpoints(target, overlay, sideFiles)
+  const logDir = logDirOf(overlay, dir)
+  if (logDir !== undefined) LogDirSession.refuseBroker(overlay, logDir, options)
+  rebuildLogDirCheckpoints(target, overlay, sideFiles)
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
-  if (damage !== undefined) throw withoutTopicId(target, damage)
+  if (damage !== undefined) throw noTopicIdError(target, damage)
   const stray = missingTopicId(target, overlay, options)
   const left = stray === undefined ? [] : [stray]
   const losses = new WriterLosses({ ...target, fs: overlay }, options.config)
@@ -233,9 +238,11 @@ function rebuild(
   const isTiered = opensAsTiered(target, options)
   // The snapshot at the first local segment of a tiered log must stay, because only it has the
   // producers and the open transactions of the remote segments.
-  const seed = isTiered ? snapshotFileName(segmentBases(overlay, dir)[0] ?? 0n) : undefined
+  const remoteStateSnapshot = isTiered
+    ? snapshotFileName(segmentBases(overlay, dir)[0] ?? 0n)
+    : undefined
   for (const name of overlay.list(dir)) {
-    if (name === seed) continue
+    if (name === remoteStateSnapshot) continue
     // Recovery builds the leader epochs from the batches. `rebuildEpochs` decides afterwards
     // whether they replace the file on disk.
     if (isDerived(name) || name === LEADER_EPOCH_CHECKPOINT_NAME) overlay.remove(join(dir, name))
@@ -251,7 +258,7 @@ function rebuild(
     logStartOffset: storedStart,
     isTiered,
     highWatermark: 'manual',
-    producerIdExpirationMs: NEVER, // what is in the log, whatever day it is
+    producerIdExpirationMs: NEVER_MS, // what is in the log, whatever day it is
     verifiedLogs,
   })
   const { logStartOffset, logEndOffset, loadFindings } = log
@@ -266,12 +273,17 @@ function rebuild(
     }
     const finding = changedLog && loadFindings.find(({ file }) => file.startsWith(changedLog.path))
     const message = lost?.message ?? finding?.message ?? 'the log itself would change'
-    const file = changedLog === undefined ? target.shown : shownPath(target, changedLog.path)
-    const cure = cureOfLog(target, withSideFiles(options.fs, overlay, sideFiles), losses)
+    const file =
+      changedLog === undefined ? target.displayPath : displayPathOfFile(target, changedLog.path)
+    const remedy = adviceForDamagedLog(
+      target,
+      withSideFiles(options.fs, overlay, sideFiles),
+      losses,
+    )
     if (sideFiles.size === 0) {
-      throw new InvalidRecordError(message, { file, position: finding?.position, ...cure })
+      throw new InvalidRecordError(message, { file, position: finding?.position, ...remedy })
     }
-    const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${cure.hint}`
+    const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${remedy.hint}`
     const findings = [...sideFiles.values(), ...left, { file, message: next }]
     return { logStartOffset, findings, isStillDamaged: true, isLogWhole: false }
   }
@@ -281,12 +293,12 @@ function rebuild(
   const bounds = { logEndOffset, completeBelow: findComplete, now: options.now }
   for (const name of options.fs.list(dir)) {
     if (isDerived(name) && staysAsItIs(join(dir, name), options.fs, overlay, bounds)) {
-      restore(join(dir, name), options.fs, overlay)
+      revertInOverlay(join(dir, name), options.fs, overlay)
     }
   }
   rebuildEpochs(target, options.fs, overlay, sideFiles)
   if (isTiered && sideFiles.has(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))) {
-    const file = join(target.shown, LEADER_EPOCH_CHECKPOINT_NAME)
+    const file = join(target.displayPath, LEADER_EPOCH_CHECKPOINT_NAME)
     const message =
       'the epochs of the remote segments are not in the local batches, and a leader deletes remote segments whose epochs it does not know: copy the file from another replica before a broker starts'
     left.push({ file, message })
@@ -323,24 +335,28 @@ function withSideFiles(
  * Returns the advice for a damaged log. Recovery is tried in memory for that, because with the
  * log's own indexes it may remove records that it keeps without them.
  */
-function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterLosses): Advice {
-  const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
+function adviceForDamagedLog(
+  { dir, displayPath }: RepairTarget,
+  fs: FileSystem,
+  losses: WriterLosses,
+): Advice {
+  const { logStartOffset, recoveryPoint } = readLogDirState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
-  if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
+  if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, displayPath)
   if (trial?.lost.records === 0 && losses.needingConsent(trial.lost).length > 0)
-    return consentHintOfRecover({ dir: shown, records: 0 })
+    return consentHintOfRecover({ dir: displayPath, records: 0 })
   // If recovery would change nothing, the damage is below the recovery point, where it does not
   // look.
-  if (trial?.changesLogs !== true) return salvageHint(shown)
+  if (trial?.changesLogs !== true) return salvageHint(displayPath)
   const { records, startBeyondEnd } = trial.lost
   if (startBeyondEnd !== undefined) return { hint: WITHOUT_LOG_START }
   return records === 0
-    ? advice`${kafkats('recover', { dirs: [shown] })} repairs the log and its indexes`
-    : advice`${salvageHint(shown)}; --accept-loss in place of --salvage truncates the log at the damage`
+    ? advice`${kafkats('recover', { dirs: [displayPath] })} repairs the log and its indexes`
+    : advice`${salvageHint(displayPath)}; --accept-loss in place of --salvage truncates the log at the damage`
 }
 
 /** The facts about a log against which its old producer snapshots are judged. */
-interface Bounds {
+interface SnapshotBounds {
   readonly logEndOffset: bigint
   /**
    * Returns the offset below which the log still has every record that was ever written. The first
@@ -358,7 +374,7 @@ function staysAsItIs(
   path: string,
   fs: FileSystem,
   overlay: OverlayFileSystem,
-  bounds: Bounds,
+  bounds: SnapshotBounds,
 ): boolean {
   if (path.endsWith(TXN_INDEX_SUFFIX)) {
     // A transaction index is created empty on first use, and an empty one means the same as a
@@ -396,7 +412,7 @@ function isSnapshotRight(
   path: string,
   fs: FileSystem,
   overlay: OverlayFileSystem,
-  { logEndOffset, completeBelow: complete, now }: Bounds,
+  { logEndOffset, completeBelow: complete, now }: SnapshotBounds,
 ): boolean {
   const offset = offsetOfFileName(basename(path)) ?? -1n
   const found = readEntries(fs, path)
@@ -500,7 +516,7 @@ function isExpired(entry: ProducerSnapshotEntry, now: bigint): boolean {
 }
 
 /** Restores the file in the overlay to its state on the disk. */
-function restore(path: string, fs: FileSystem, overlay: OverlayFileSystem): void {
+function revertInOverlay(path: string, fs: FileSystem, overlay: OverlayFileSystem): void {
   closeAfter(overlay.open(path, 'create'), (file) => {
     file.truncate(0)
     file.write(fs.readFile(path, MAX_DERIVED_BYTES), 0)
@@ -512,7 +528,7 @@ function findingOf(
   { path, sizeBefore, sizeAfter }: FileChange,
   isValid: boolean,
 ): RepairFinding {
-  const file = shownPath(target, path)
+  const file = displayPathOfFile(target, path)
   if (sizeBefore === undefined) return { file, message: 'it is missing' }
   if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeAfter === undefined) return { file, message: 'it belongs to no part of the log' }
@@ -530,7 +546,7 @@ function replaceDerived(
   withLocks(fs, target, options, () => {
     for (const { path, sizeAfter } of changes) {
       if (dirname(path) !== dir && options.backup && fs.exists(path))
-        keepRootFile(fs, path, options)
+        backUpLogDirFile(fs, path, options)
       if (sizeAfter === undefined) fs.remove(path)
       else replaceFile(fs, path, rebuilt.readFile(path, MAX_DERIVED_BYTES))
     }
@@ -542,12 +558,12 @@ function replaceDerived(
  * Saves a copy of a log directory's file before it is replaced, beside it or in `--backup-dir`.
  * Brokers ignore files that they do not know.
  */
-function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): void {
+function backUpLogDirFile(fs: FileSystem, path: string, options: RepairOptions): void {
   const { backupDir, now } = options
-  const folder = backupDir ?? dirname(path)
+  const parentDir = backupDir ?? dirname(path)
   if (backupDir !== undefined) makeDurableDirectory(fs, backupDir)
-  const suffix = basename(backupFolderIn(fs, folder, now))
-  const kept = join(folder, `${basename(path)}.${suffix}`)
+  const suffix = basename(backupDirIn(fs, parentDir, now))
+  const kept = join(parentDir, `${basename(path)}.${suffix}`)
   replaceFile(fs, kept, fs.readFile(path, MAX_DERIVED_BYTES))
   limitPermissions(kept, { original: path })
 }
@@ -556,20 +572,20 @@ function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): voi
  * Returns the error for a partition whose topic id cannot be rebuilt. A broker would not count it
  * as part of its topic, and would rename the directory as a stray.
  */
-function withoutTopicId(
-  { shown }: RepairTarget,
+function noTopicIdError(
+  { displayPath }: RepairTarget,
   damage: CorruptCheckpointError,
 ): CorruptCheckpointError {
   return new CorruptCheckpointError(
     `${damage.message}, and neither the metadata log nor another partition names the topic id`,
-    { file: damage.file, ...noTopicIdHint(shown) },
+    { file: damage.file, ...noTopicIdHint(displayPath) },
   )
 }
 
-function refused(fs: FileSystem, target: RepairTarget, reason: KafkatsError): RepairRefusedError {
+function refusalOf(fs: FileSystem, target: RepairTarget, reason: KafkatsError): RepairRefusedError {
   return new RepairRefusedError(
-    `${target.shown} cannot be indexed as it is, so nothing was changed`,
+    `${target.displayPath} cannot be indexed as it is, so nothing was changed`,
     reason,
-    directRemedyFor(fs, reason) ?? salvageHint(target.shown),
+    directRemedyFor(fs, reason) ?? salvageHint(target.displayPath),
   )
 }

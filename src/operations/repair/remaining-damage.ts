@@ -6,14 +6,14 @@ import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
-  readRootState,
+  readLogDirState,
   readSnapshotFile,
   SNAPSHOT_SUFFIX,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { reportLosses } from '../verify/losses.ts'
 import { verifyPartition } from '../verify/partition.ts'
 import { hasWork, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
@@ -35,7 +35,7 @@ export function withRemainingDamage(
   if ((options.dryRun && hasWork(result)) || (result.lacking ?? []).length > 0) return result
   const error = firstError(target, options)
   if (error === undefined) return result
-  const findings = [...result.findings, remainingDamage(target.shown, error)]
+  const findings = [...result.findings, remainingDamage(target.displayPath, error)]
   return { ...result, findings, isStillDamaged: true }
 }
 
@@ -50,7 +50,7 @@ export function remainingDamage(dir: string, { file, message }: RepairFinding): 
  * below the recovery point. The last shows only in the batches, so a log with transactions and
  * unchecked segments is verified.
  */
-export function withUnmendedDamage(
+export function withUnrecoverableDamage(
   result: RepairResult,
   target: RepairTarget,
   options: RepairOptions,
@@ -63,11 +63,11 @@ export function withUnmendedDamage(
   const lostStart = lostLogStart(target, fs)
   if (lostStart !== undefined)
     return { ...result, findings: [...result.findings, lostStart], isStillDamaged: true }
-  const isTrusted =
+  const hasUncheckedTransactions =
     result.isStillDamaged !== true &&
     result.uncheckedBelow !== undefined &&
     hasTransactions(fs, target.dir)
-  return isTrusted ? withRemainingDamage(result, target, options) : result
+  return hasUncheckedTransactions ? withRemainingDamage(result, target, options) : result
 }
 
 /**
@@ -89,21 +89,21 @@ function hasTransactions(fs: FileSystem, dir: string): boolean {
 /** Returns the first error that `verify` finds in a partition, or undefined if there is none. */
 export function firstError(target: RepairTarget, options: RepairOptions): Finding | undefined {
   const { fs } = options
-  const { shown: dir, node } = target
+  const { displayPath: dir, node } = target
   let error: Finding | undefined
   const reporter = new FindingReporter((finding) => {
     if (isAtLeast(finding.severity, 'error')) error ??= finding
   })
-  const state = readRootState(fs, dir)
-  const root = state && {
+  const state = readLogDirState(fs, dir)
+  const logDir = state && {
     ...state,
     isTiered: opensAsTiered(target, options),
     wasClosed: false,
     mayLackTimeIndexes: true,
   }
-  const task = { dir, deep: false, load: false, isOfNewerKafka: isOfNewerKafka(node), root }
+  const task = { dir, deep: false, load: false, isOfNewerKafka: isOfNewerKafka(node), logDir }
   const walk = verifyPartition(fs, task, reporter)
-  reportLosses({ fs, dir, node }, resultOf(walk), reporter)
+  reportLosses({ fs, dir, node }, walkToEndSync(walk), reporter)
   reporter.flush()
   return error
 }

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
 import type { RemovedRecords, RepairResult } from './result.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 
@@ -15,7 +15,7 @@ import { logPlace } from '../../sources/locate/log-place.ts'
  */
 const MAX_COUNTED_BYTES = 1024 ** 3
 
-export interface LogRange {
+export interface LogStartAndEnd {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
 }
@@ -24,7 +24,10 @@ export interface LogRange {
  * Returns the offsets that a log loses at its start, or otherwise at its end, without a record
  * count. Returns undefined if it loses none.
  */
-export function removedOffsets(before: LogRange, after: LogRange): RemovedRecords | undefined {
+export function removedOffsets(
+  before: LogStartAndEnd,
+  after: LogStartAndEnd,
+): RemovedRecords | undefined {
   const losesEnd = after.logStartOffset <= before.logStartOffset
   const start =
     losesEnd && after.logEndOffset > before.logStartOffset
@@ -60,9 +63,9 @@ function countRecords(
     .filter((base) => base >= startOffset && base < endOffset)
     .reduce((sum, base) => sum + (fs.stat(join(dir, logFileName(base)))?.size ?? 0), 0)
   if (bytes > MAX_COUNTED_BYTES) return null
-  let pass: ReturnType<RecordReader['read']> | undefined
+  let pass: ReturnType<ListingReader['read']> | undefined
   try {
-    pass = new RecordReader(logPlace({ fs, dir })).read({ startOffset, endOffset })
+    pass = new ListingReader(logPlace({ fs, dir })).read({ startOffset, endOffset })
     let count = 0
     for (
       let event = pass.next();

@@ -150,7 +150,7 @@ export function hasWork({
  * Whether a repair makes records unreadable, by removing their bytes or by moving the log start
  * offset.
  */
-export function takesRecords({
+export function removesRecords({
   bytesRemoved,
   filesChanged,
 }: Pick<RepairResult, 'bytesRemoved' | 'filesChanged'>): boolean {
@@ -168,7 +168,7 @@ export interface RepairTarget {
    * The path of the directory as the user gave it, or built from the path that the user gave, for
    * messages and results.
    */
-  readonly shown: string
+  readonly displayPath: string
   /**
    * The layout of the node that has the partition, with its log directories and metadata. It is
    * undefined if that is not known.
@@ -180,8 +180,8 @@ export interface RepairTarget {
  * Returns the display path of a file in or beside the partition directory, for messages and
  * results.
  */
-export function shownPath(target: RepairTarget, path: string): string {
-  return join(target.shown, relative(target.dir, path))
+export function displayPathOfFile(target: RepairTarget, path: string): string {
+  return join(target.displayPath, relative(target.dir, path))
 }
 
 /**
@@ -189,15 +189,15 @@ export function shownPath(target: RepairTarget, path: string): string {
  * directory, and not a writer's lock file.
  */
 export function isReported(target: RepairTarget, { path }: FileChange): boolean {
-  const folder = dirname(path)
-  if (folder !== target.dir && folder !== dirname(target.dir)) return false
+  const parentDir = dirname(path)
+  if (parentDir !== target.dir && parentDir !== dirname(target.dir)) return false
   return !basename(path).startsWith(PARTITION_LOCK_NAME)
 }
 
 export function changedFile(target: RepairTarget, change: FileChange): ChangedFile {
   const { sizeBefore = null, sizeAfter = null } = change
   return {
-    file: shownPath(target, change.path),
+    file: displayPathOfFile(target, change.path),
     change: kindOf(change),
     sizeBefore,
     sizeAfter,
@@ -227,7 +227,7 @@ export function logBytesRemoved(changes: readonly FileChange[]): number {
 export function repairFinding(target: RepairTarget, finding: LoadFinding): RepairFinding {
   const { file, position, bytes, message } = finding
   return {
-    file: shownPath(target, file),
+    file: displayPathOfFile(target, file),
     ...(position !== undefined && { position }),
     ...(bytes !== undefined && { bytes }),
     message,

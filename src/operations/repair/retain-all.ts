@@ -6,7 +6,7 @@
  */
 import { dirname } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { groupByNode } from '../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -20,12 +20,12 @@ import {
   isDiskFull,
   OverlayFileSystem,
   parseLogConfig,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
-import { excessOf } from './held-space.ts'
+import { excessBytesOf } from './held-space.ts'
 import {
   type IsShownInFull,
-  knowsRetention,
+  hasRetentionConfig,
   ownCompaction,
   retainPartition,
   type RetentionPass,
@@ -96,27 +96,27 @@ export function retentionTargets(
   // broker has left cannot be tested.
   refuseRunningBrokers(partitions, { ...options, fs: new OverlayFileSystem(fs) })
   survey(source, 'partitions')
-  const roots = source.named.filter((found) => found.kind === 'data-root')
+  const logDirs = source.named.filter((found) => found.kind === 'data-root')
   const nodes = new Map(
-    groupByNode(roots, fs).flatMap((each) => each.roots.map(({ dir }) => [dir, each.node])),
+    groupByNode(logDirs, fs).flatMap((each) => each.logDirs.map(({ dir }) => [dir, each.node])),
   )
-  const alone = nodeLookup(fs)
-  const settingsOf = topicSettings(fs, (root) => nodes.get(root) ?? alone(root))
+  const lookUpNode = nodeLookup(fs)
+  const settingsOf = topicSettings(fs, (logDir) => nodes.get(logDir) ?? lookUpNode(logDir))
   const named = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
   )
   const isOneTopic =
     source.topic !== undefined ||
-    (roots.length === 0 && new Set(partitions.map(({ topic }) => topic)).size === 1)
-  const wholeRoots = rootsNamedInParts(partitions.filter(({ dir }) => named.has(dir)))
+    (logDirs.length === 0 && new Set(partitions.map(({ topic }) => topic)).size === 1)
+  const wholeLogDirs = fullyNamedLogDirs(partitions.filter(({ dir }) => named.has(dir)))
   const targets = partitions.map((path): RetentionTarget => {
-    const target = { ...path, node: nodes.get(path.root ?? '') ?? path.node }
+    const target = { ...path, node: nodes.get(path.logDir ?? '') ?? path.node }
     const settings = settingsOf(target.dir, given)
     const config = settings.applied
     const rule = retentionRule({
       topic: path.topic,
       named: isOneTopic ? 'topic' : named.has(path.dir) ? 'directory' : 'no',
-      isSetAside: !named.has(path.dir) && parsePartitionFolder(path.name)?.suffix !== undefined,
+      isRetired: !named.has(path.dir) && parsePartitionDir(path.name)?.suffix !== undefined,
       isTiered: [target.node, target.node?.despiteDamage()].some(
         (node) => targetTiering({ ...target, node }, { fs, config }) !== undefined,
       ),
@@ -126,10 +126,10 @@ export function retentionTargets(
     })
     const spared = !rule.isOpened
       ? rule.protection
-      : knowsRetention(config)
+      : hasRetentionConfig(config)
         ? undefined
         : 'no-limit'
-    const isUnchosen = !isOneTopic && (!named.has(path.dir) || wholeRoots.has(path.root))
+    const isUnchosen = !isOneTopic && (!named.has(path.dir) || wholeLogDirs.has(path.logDir))
     return { ...target, settings, rule, spared, isUnchosen }
   })
   for (const text of withheldNotes(targets)) source.note(text)
@@ -146,16 +146,18 @@ export function retentionTargets(
  * Returns the log directories of which these partitions cover every topic, as they do when a shell
  * pattern such as `data/*` names them.
  */
-function rootsNamedInParts(named: readonly PartitionPath[]): ReadonlySet<string | undefined> {
-  const whole = [...Map.groupBy(named, ({ root }) => root)].filter(([root, own]) => {
+function fullyNamedLogDirs(named: readonly PartitionPath[]): ReadonlySet<string | undefined> {
+  const whole = [...Map.groupBy(named, ({ logDir }) => logDir)].filter(([logDir, own]) => {
     const topics = new Set(own.map(({ topic }) => topic))
     const isLeftOut = (name: string): boolean => {
-      const { topic = '', suffix } = parsePartitionFolder(name) ?? {}
-      return suffix === undefined && !isKafkasOwn(topic) && !topics.has(topic)
+      const { topic = '', suffix } = parsePartitionDir(name) ?? {}
+      return suffix === undefined && !isKafkaInternalTopic(topic) && !topics.has(topic)
     }
-    return root !== undefined && own[0]?.node?.foldersIn(root).some(isLeftOut) === false
+    return (
+      logDir !== undefined && own[0]?.node?.partitionDirNamesIn(logDir).some(isLeftOut) === false
+    )
   })
-  return new Set(whole.map(([root]) => root))
+  return new Set(whole.map(([logDir]) => logDir))
 }
 
 /** Returns one note for each retention default of the broker or the cluster that is not applied. */
@@ -164,7 +166,7 @@ function withheldNotes(targets: readonly RetentionTarget[]): ReadonlySet<string>
     targets
       .filter(({ spared }) => spared === undefined || spared === 'no-limit')
       .flatMap(({ settings }) => settings.withheld)
-      .filter(({ name, value }) => knowsRetention({ [name]: value }))
+      .filter(({ name, value }) => hasRetentionConfig({ [name]: value }))
       .map(withheldText),
   )
 }
@@ -179,7 +181,7 @@ export function planRetention(
   options: RepairOptions,
   isShownInFull: IsShownInFull,
 ): RetentionOutcome {
-  const { shown: partition, rule, settings } = target
+  const { displayPath: partition, rule, settings } = target
   const sparedAs = (spared: SparedPartition['spared']): SparedPartition => ({
     partition,
     spared,
@@ -201,7 +203,7 @@ export function planRetention(
   const keeping = keepingPolicyOf(plan.settings)
   if (keeping !== undefined) return sparedAs(keeping)
   if (config.retentionMs < 0 && config.retentionBytes < 0) return sparedAs('no-limit')
-  const excessBytes = excessOf(target, plan.settings)
+  const excessBytes = excessBytesOf(target, plan.settings)
   return {
     ...sparedAs('within-limits'),
     ...(excessBytes > 0 && { excessBytes }),
@@ -236,7 +238,7 @@ export function retainTarget(
 /**
  * Whether the backups stay on the disks of their partitions, so that the command frees no space.
  */
-export function keepsSpace({ backup, backupDir }: RepairOptions): boolean {
+export function freesNoSpace({ backup, backupDir }: RepairOptions): boolean {
   return backup && backupDir === undefined
 }
 
@@ -248,9 +250,9 @@ export function ensureRoomForBackups(
   targets: readonly RetentionTarget[],
   options: RepairOptions,
 ): void {
-  if (!keepsSpace(options)) return
-  const roots = new Set(targets.map(({ shown }) => dirname(shown)))
-  const full = [...roots].find((root) => isDiskFull(options.fs, root))
+  if (!freesNoSpace(options)) return
+  const logDirs = new Set(targets.map(({ displayPath }) => dirname(displayPath)))
+  const full = [...logDirs].find((logDir) => isDiskFull(options.fs, logDir))
   if (full === undefined) return
   throw new StorageIoError(`nothing was changed, because ${full} has no space for a backup`, {
     file: full,

@@ -15,11 +15,11 @@ import {
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter } from './writer-pass.ts'
-import { RETENTION } from '../../internal-topics/placement/destination-configs.ts'
+import { RETENTION_CONFIGS } from '../../internal-topics/placement/destination-configs.ts'
 import { takesKeptRecords, withoutClusterLimits } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
-import { topicOf } from '../../sources/losses/replica-facts.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { topicOfDir } from '../../sources/losses/replica-facts.ts'
+import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
 import { retentionReasons } from './retention-reasons.ts'
 import { retentionRule } from './retention-rules.ts'
 import type { Compaction } from '../../internal-topics/placement/compaction.ts'
@@ -46,7 +46,7 @@ export interface RetentionPass extends RepairResult {
 export type IsShownInFull = (pass: RetentionPass) => boolean
 
 /** Whether the configs include the cleanup policy or a retention limit. */
-export function knowsRetention(config: ConfigProperties): boolean {
+export function hasRetentionConfig(config: ConfigProperties): boolean {
   return LIMITS.some((name) => config[name] !== undefined)
 }
 
@@ -63,14 +63,14 @@ export function unknownRetentionError(): InvalidArgumentError {
  */
 export function retentionSettings(target: RepairTarget, options: RepairOptions): ConfigProperties {
   const { config } = options
-  if (!knowsRetention(config)) throw unknownRetentionError()
+  if (!hasRetentionConfig(config)) throw unknownRetentionError()
   const { settings } = retentionRule({
     named: 'topic',
-    isSetAside: false,
+    isRetired: false,
     isTiered: false,
     own: {},
     wanted: config,
-    topic: topicOf({ ...target, fs: options.fs }),
+    topic: topicOfDir({ ...target, fs: options.fs }),
     compaction: ownCompaction(target, options)?.policy,
   })
   parseLogConfig({ ...config, ...settings })
@@ -83,7 +83,7 @@ export function retentionSettings(target: RepairTarget, options: RepairOptions):
  * log.
  */
 export function ownCompaction(target: RepairTarget, { fs }: RepairOptions): Compaction | undefined {
-  const { node = nodeAround(fs, target.dir) } = target
+  const { node = nodeLayoutOf(fs, target.dir) } = target
   const known = targetCompaction({ ...target, node }, { fs, config: {} })
   if (known !== undefined) return known
   const read = targetCompaction({ ...target, node: node?.despiteDamage() }, { fs, config: {} })
@@ -94,7 +94,7 @@ export function ownCompaction(target: RepairTarget, { fs }: RepairOptions): Comp
  * Returns the reason for assuming that a topic is compacted, or undefined if a config gives its
  * `cleanup.policy`. The caller uses it only if the topic is treated as compacted.
  */
-function guessOf(target: RepairTarget, options: RepairOptions): string | undefined {
+function assumedCompactionReason(target: RepairTarget, options: RepairOptions): string | undefined {
   if (options.config['cleanup.policy'] !== undefined) return undefined
   return (ownCompaction(target, options) ?? { reason: 'Kafka keeps its own state in it' }).reason
 }
@@ -117,13 +117,13 @@ export function retainPartition(
 ): RetentionPass {
   refuseTieredRetention(target, options)
   const settings = retentionSettings(target, options)
-  const reason = guessOf(target, options)
+  const reason = assumedCompactionReason(target, options)
   const spared =
     reason === undefined || parseLogConfig(settings).delete
       ? []
       : [
           {
-            file: target.shown,
+            file: target.displayPath,
             message: `the topic is treated as compacted, because ${reason}, so the limits do not apply; --config cleanup.policy=delete applies them`,
           },
         ]
@@ -133,7 +133,7 @@ export function retainPartition(
    * The offset at which the log must start, if a wrong time index keeps the `Log` from finding it.
    * The plan sets it.
    */
-  let ownStart: bigint | undefined
+  let correctedStart: bigint | undefined
   const withLog = <T>(files: Permitted, work: (writer: PartitionWriter) => T): T =>
     withWriter(files, target, { ...options, config }, (writer) => {
       restoreHighWatermark(files.fs, target, writer.log)
@@ -141,7 +141,7 @@ export function retainPartition(
     })
   const removeSegments = ({ log, offsets }: PartitionWriter): void => {
     const before = log.logStartOffset
-    if (ownStart !== undefined) expireBefore(log, ownStart)
+    if (correctedStart !== undefined) expireBefore(log, correctedStart)
     segmentsRemoved = log.deleteOldSegments()
     if (log.logStartOffset > before) offsets.set({ logStartOffset: log.logStartOffset })
   }
@@ -150,15 +150,16 @@ export function retainPartition(
     const { logStartOffset: logStartOffsetBefore } = log
     const reasons = retentionReasons(target, log, options.now)
     const { loadFindings: loaded } = log
-    if (reasons.isMisdated)
-      ownStart = log.segments[reasons.removed.length]?.baseOffset ?? log.logEndOffset
+    if (reasons.hasWrongTimeIndex)
+      correctedStart = log.segments[reasons.removed.length]?.baseOffset ?? log.logEndOffset
     removeSegments(writer)
     return {
       logStartOffset: log.logStartOffset,
       logStartOffsetBefore,
       loaded,
       takesKept:
-        log.logStartOffset > logStartOffsetBefore && takesKeptRecords(target, options, RETENTION),
+        log.logStartOffset > logStartOffsetBefore &&
+        takesKeptRecords(target, options, RETENTION_CONFIGS),
       findings: [...spared, ...reasons.removed, ...(options.dryRun ? reasons.kept : [])],
     }
   }
@@ -166,7 +167,7 @@ export function retainPartition(
     ...result,
     settings,
     segmentsRemoved,
-    ...(ownStart !== undefined && { hasWrongTimeIndex: true }),
+    ...(correctedStart !== undefined && { hasWrongTimeIndex: true }),
   })
   let logStartOffset = 0n
   let hasWork = false

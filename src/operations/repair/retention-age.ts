@@ -23,10 +23,10 @@ export interface SegmentAge {
  */
 export function ageOf(fs: FileSystem, segment: LogSegment): SegmentAge {
   const indexed = segment.maxTimestamp
-  const believed = newestRecord(segment)
+  const newestInHeaders = newestRecord(segment)
   const { newest, isDamaged } =
-    (believed?.timestamp ?? -1n) === indexed
-      ? { newest: believed, isDamaged: false }
+    (newestInHeaders?.timestamp ?? -1n) === indexed
+      ? { newest: newestInHeaders, isDamaged: false }
       : newestIntact(fs, segment)
   // An emptied file has lost its records, so it counts as damaged.
   if ((isDamaged || segment.size === 0) && indexed > (newest?.timestamp ?? 0n))

@@ -4,14 +4,14 @@
  * render/repair/retention-notes.ts turns it into text.
  */
 import { LossNotAcceptedError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { backupBytesOf, deletedBytesOf, oldestSegmentOf } from './held-space.ts'
 import type { RetentionOutcome, RetentionTarget } from './retain-all.ts'
-import { keepingPolicyOf, type Protection } from './retention-rules.ts'
+import { keepingPolicyOf, type RetentionProtection } from './retention-rules.ts'
 
 const MAX_LARGEST_LOGS = 3
 const LIMITS = ['retention.ms', 'retention.bytes']
@@ -26,10 +26,10 @@ export interface KeptLog {
   readonly partition: string
   readonly bytes: number
   readonly oldestSegmentBytes: number
-  readonly why: Protection | 'empty-policy' | 'uncommitted' | 'limits'
+  readonly why: RetentionProtection | 'empty-policy' | 'uncommitted' | 'limits'
 }
 
-export interface RetentionOutlook {
+export interface RetentionImpact {
   /** The error message of each damaged metadata log. */
   readonly metadataErrors: readonly string[]
   /** The topics that lose segments although their configs are unknown. */
@@ -58,10 +58,10 @@ export interface RetentionOutlook {
  * Summarizes the plans of all partitions.
  * @param given the configs that the user gave
  */
-export function retentionOutlook(
+export function retentionImpact(
   all: readonly PlannedRetention[],
   given: ConfigProperties,
-): RetentionOutlook {
+): RetentionImpact {
   const due = all.filter(({ plan }) => plan.segmentsRemoved > 0)
   const idle = due.length === 0 ? all : []
   return {
@@ -77,7 +77,9 @@ export function retentionOutlook(
         ),
       ),
     ),
-    misdated: all.filter(({ plan }) => plan.hasWrongTimeIndex).map(({ target }) => target.shown),
+    misdated: all
+      .filter(({ plan }) => plan.hasWrongTimeIndex)
+      .map(({ target }) => target.displayPath),
     deletedBytes: sizesOf(
       all.filter(({ plan }) => 'spared' in plan),
       deletedBytesOf,
@@ -129,7 +131,7 @@ function sizesOf(
 ): Map<string, number> {
   return new Map(
     some
-      .map(({ target }) => [target.shown, bytesOf(target)] as const)
+      .map(({ target }) => [target.displayPath, bytesOf(target)] as const)
       .filter(([, bytes]) => bytes > 0),
   )
 }
@@ -155,9 +157,9 @@ function keptLog({ target, plan }: PlannedRetention, bytes: number): KeptLog {
   const isKeptByPolicy = reason === 'compacted' || reason === 'empty-policy'
   const why = isKeptByPolicy ? reason : oldest.isCommitted ? 'limits' : 'uncommitted'
   return {
-    partition: target.shown,
+    partition: target.displayPath,
     bytes,
     oldestSegmentBytes: oldest.bytes,
-    why: target.rule?.protection ?? (isKafkasOwn(target.topic) ? 'internal' : why),
+    why: target.rule?.protection ?? (isKafkaInternalTopic(target.topic) ? 'internal' : why),
   }
 }

@@ -23,7 +23,7 @@ export interface RetentionReasons {
    */
   readonly kept: readonly RepairFinding[]
   /** Whether a segment whose age mattered has a wrong time index. */
-  readonly isMisdated: boolean
+  readonly hasWrongTimeIndex: boolean
 }
 
 /**
@@ -38,7 +38,8 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
     const sizeInBytes = segments.reduce((sum, { size }) => sum + size, 0)
     return { config, segments, sizeInBytes, logStartOffset, logEndOffset, highWatermark }
   }
-  const fileOf = ({ baseOffset }: LogSegment): string => join(target.shown, logFileName(baseOffset))
+  const fileOf = ({ baseOffset }: LogSegment): string =>
+    join(target.displayPath, logFileName(baseOffset))
   const remove = (segment: LogSegment, message: string): void => {
     removed.push({ file: fileOf(segment), bytes: segment.size, message })
   }
@@ -53,8 +54,8 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
     )
   }
   const kept: RepairFinding[] = []
-  let isMisdated = false
-  if (!config.delete || config.retentionMs < 0n) return { removed, kept, isMisdated }
+  let hasWrongTimeIndex = false
+  if (!config.delete || config.retentionMs < 0n) return { removed, kept, hasWrongTimeIndex }
   // A size limit of 0 bytes selects every segment that retention may ever remove.
   const removable = new Set(
     deletableBySize({ ...rest(), config: { ...config, retentionBytes: 0n } }),
@@ -62,7 +63,7 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
   for (const segment of rest().segments) {
     if (segment.size === 0 && !removable.has(segment)) break
     const age = ageOf(log.fs, segment)
-    isMisdated ||= age.timestamp !== segment.largestTimestamp
+    hasWrongTimeIndex ||= age.timestamp !== segment.largestTimestamp
     if (now - age.timestamp <= config.retentionMs) {
       const future = age.timestamp > now ? ', in the future' : ''
       const message = `this segment and all later ones are kept: ${ageText(age)}${future}`
@@ -72,7 +73,7 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
     if (!removable.has(segment)) break
     remove(segment, `${ageText(age)}, older than retention.ms=${config.retentionMs}`)
   }
-  return { removed, kept, isMisdated }
+  return { removed, kept, hasWrongTimeIndex }
 }
 
 function ageText({ timestamp, origin }: SegmentAge): string {

@@ -2,7 +2,7 @@
  * Decides which partitions the `retain` command protects from the limits that the user gave, such
  * as compacted topics and Kafka's own. docs/reference/repairs.md has the same rules as a table.
  */
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 
 /** ksqlDB keeps its streams, tables and queries in this topic, which is not compacted. */
@@ -19,7 +19,7 @@ export interface RetentionFacts {
    * Whether the partition is a stray or is moving between disks, and the user did not name its
    * directory.
    */
-  readonly isSetAside: boolean
+  readonly isRetired: boolean
   readonly isTiered: boolean
   /**
    * The topic's `cleanup.policy` if that is known or assumed to include `compact`, and otherwise
@@ -32,14 +32,14 @@ export interface RetentionFacts {
   readonly wanted: ConfigProperties
 }
 
-export type Protection = 'compacted' | 'internal' | 'tiered' | 'set-aside'
+export type RetentionProtection = 'compacted' | 'internal' | 'tiered' | 'set-aside'
 
 export interface RetentionRule {
   /**
    * The reason why the user's configs may not remove more than the topic's own would, or undefined
    * if they may.
    */
-  readonly protection: Protection | undefined
+  readonly protection: RetentionProtection | undefined
   /** Whether the log is opened at all. If not, the partition stays untouched. */
   readonly isOpened: boolean
   /** The `cleanup.policy`, `retention.ms` and `retention.bytes` that apply. */
@@ -54,7 +54,7 @@ export interface RetentionRule {
 export function retentionRule(facts: RetentionFacts): RetentionRule {
   const { topic, named, compaction, own, wanted } = facts
   // Not all of Kafka's own topics are compacted, but a broker needs their old records just as much.
-  const policy = compaction ?? (isKafkasOwn(topic) ? 'compact' : 'delete')
+  const policy = compaction ?? (isKafkaInternalTopic(topic) ? 'compact' : 'delete')
   const settings = {
     'cleanup.policy': wanted['cleanup.policy'] ?? policy,
     'retention.ms': wanted['retention.ms'] ?? '-1',
@@ -65,7 +65,7 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
    * Returns a rule under which neither limit applies. If the log is opened, it still loses the
    * segments below its log start offset.
    */
-  const noLimits = (protection: Protection, isOpened = false): RetentionRule => ({
+  const noLimits = (protection: RetentionProtection, isOpened = false): RetentionRule => ({
     protection,
     isOpened,
     settings: { ...settings, 'cleanup.policy': 'compact' },
@@ -73,7 +73,7 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
   /**
    * Returns a rule under which the user's limits may keep more than the topic's own, but not less.
    */
-  const ownLimits = (protection: Protection): RetentionRule => ({
+  const ownLimits = (protection: RetentionProtection): RetentionRule => ({
     protection,
     isOpened: true,
     settings: {
@@ -83,9 +83,9 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
     },
   })
 
-  if (facts.isSetAside) return noLimits('set-aside')
+  if (facts.isRetired) return noLimits('set-aside')
   if (named === 'topic') return unprotected
-  if (isKafkasOwn(topic)) return noLimits('internal', named === 'directory')
+  if (isKafkaInternalTopic(topic)) return noLimits('internal', named === 'directory')
   if (facts.isTiered) return noLimits('tiered')
   if (!parseLogConfig({ 'cleanup.policy': policy }).delete)
     return noLimits('compacted', named === 'directory')

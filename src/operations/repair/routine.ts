@@ -56,13 +56,13 @@ function losesUnusedEpochs(path: string, context: RoutineContext): boolean {
   const used = epochsIn(before, path)?.filter(({ startOffset }) => startOffset < logEndOffset)
   if (used === undefined || !isDeepStrictEqual(used, epochsIn(after, path) ?? [])) return false
   // If no epoch is left because recovery has emptied the log, the dropped epochs did have records.
-  return used.length > 0 || segmentsOf(context).areKept
+  return used.length > 0 || segmentsBeforeRepair(context).areKept
 }
 
 function isStraySnapshot(path: string, context: RoutineContext): boolean {
   const offset = offsetOfFileName(basename(path))
   if (offset === undefined) return false
-  const { bases, isBase } = segmentsOf(context)
+  const { bases, isBase } = segmentsBeforeRepair(context)
   const isBelowEnd = offset < context.logEndOffset || offset < (bases.at(-1) ?? 0n)
   return offset <= context.logStartOffset || (!isBase(offset) && isBelowEnd)
 }
@@ -87,7 +87,7 @@ function differsInExpiredProducers(path: string, { before, after, now }: Routine
  * Describes the segments as they are before a repair. The directory is listed once for all changes
  * of the repair.
  */
-export const segmentsOf = weaklyMemoized(({ dir, before, after }: RoutineContext) => {
+export const segmentsBeforeRepair = weaklyMemoized(({ dir, before, after }: RoutineContext) => {
   const bases = segmentBases(before, dir)
   const all = new Set(bases)
   const logs = bases.map((base) => join(dir, logFileName(base)))

@@ -25,10 +25,10 @@ import {
   ensureRoomToUnshare,
   type FileChange,
   type FileSystem,
-  foreignName,
+  foreignNameError,
   type KafkaVersion,
   type LoadFinding,
-  type LockedRoot,
+  type LockedLogDir,
   type LockProbe,
   Log,
   logFileName,
@@ -46,7 +46,7 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
-import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
+import { refuseLinkOutOfLogDir } from '../../sources/locate/links.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
@@ -58,20 +58,20 @@ import {
   type RepairFinding,
   type RepairResult,
   type RepairTarget,
-  shownPath,
+  displayPathOfFile,
 } from './result.ts'
 import { followsAnyCrash } from './after-crash.ts'
 import { type BackupPlan, beginBackup, isCheckpoint } from './backup.ts'
 import { changesOnlySideFiles, deferralOf } from './deferral.ts'
 import { endOfBatches } from './end-of-batches.ts'
-import { changesToKeep } from './needs-backup.ts'
+import { changesToBackUp } from './needs-backup.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
 import { judgePlan, type Removal } from './planned-losses.ts'
-import { isWritersOwn } from './beside-writer.ts'
+import { isMadeByClosingWriter } from './beside-writer.ts'
 import { withLocks } from './locks.ts'
 
 /** The options that all repair commands share. */
@@ -118,7 +118,7 @@ export interface RepairOptions extends Consent {
    * them.
    * @internal
    */
-  readonly lockedRoot?: LockedRoot | undefined
+  readonly lockedLogDir?: LockedLogDir | undefined
   /**
    * If this is set, the plan is passed to it, and is not carried out.
    * @internal
@@ -131,7 +131,7 @@ export interface RepairOptions extends Consent {
  * partition sees the checkpoints that the earlier ones would leave in the log directory. The
  * options of a real run are returned unchanged.
  */
-export function carryingDryRun<O extends RepairOptions>(options: O): O {
+export function withSharedDryRunOverlay<O extends RepairOptions>(options: O): O {
   return options.dryRun ? { ...options, fs: new OverlayFileSystem(options.fs) } : options
 }
 
@@ -140,7 +140,7 @@ export function carryingDryRun<O extends RepairOptions>(options: O): O {
  * disk that can only be read. The owner must call {@link closeRepairOptions}.
  * @param onNote receives notes on what must happen before the real run
  */
-export function onDisk(
+export function openRepairOptions(
   options: Omit<RepairOptions, 'fs' | 'kafkaVersion'> & {
     /** The Kafka release as it is written on the command line: `4.4` or `4.4.0`. */
     readonly kafkaVersion?: string | undefined
@@ -154,7 +154,7 @@ export function onDisk(
 }
 
 /** Closes the files that a dry run has kept open because a writer was running. */
-export function leaveDisk({ fs }: RepairOptions): void {
+export function closeRepairOptions({ fs }: RepairOptions): void {
   if (fs instanceof DryRunDisk) fs.close()
 }
 
@@ -166,7 +166,7 @@ export interface RepairOutcome extends Removal {
    * The state of the log after the work. By default the log is loaded again to find it. Work whose
    * planned files have only a size and no content must give it.
    */
-  readonly state?: FolderState
+  readonly state?: LogSummary
   /**
    * Whether the work found nothing to do. No file changes then, unless the log needs recovery. The
    * routine cleanup is left to a broker.
@@ -221,7 +221,7 @@ export interface RepairWork {
    * read the partition before `plan`. The repair is refused if the fingerprint has changed by the
    * time it writes.
    */
-  readonly planned?: string
+  readonly fingerprintBefore?: string
   /**
    * Present if the log will fetch from its leader afterwards, markers included, so that no
    * transaction is left open.
@@ -244,7 +244,7 @@ interface TriedWork {
   readonly outcome: RepairOutcome
   readonly losses: WriterLosses | undefined
   /** The fingerprint of the partition before the repair. */
-  readonly planned: string
+  readonly fingerprintBefore: string
   /**
    * Removes the evidence of the log's proven losses, so that accepted losses are not reported
    * again. It runs before the work, and is undefined if there are none.
@@ -262,7 +262,7 @@ export interface RepairPlan extends TriedWork {
    * Whether the last writer failed or was killed, and left its lock file. Its changes may not be
    * durable, so the work is done even if the plan has no changes.
    */
-  readonly isRepeated: boolean
+  readonly followsFailedWriter: boolean
   /** The backup to make, or undefined if none is needed. */
   readonly backup: BackupPlan | undefined
   /** Returns what the repair may defer to the end of a command on many partitions. */
@@ -283,22 +283,22 @@ export function runRepair(
   options: RepairOptions,
   work: RepairWork,
 ): RepairResult {
-  const { result, plan } = describe(target, options, tryInMemory(target, options, work))
+  const { result, plan } = buildPlan(target, options, tryInMemory(target, options, work))
   if (options.takePlan === undefined)
-    return { ...result, backup: apply(target, options, plan) ?? null }
+    return { ...result, backup: applyPlan(target, options, plan) ?? null }
   options.takePlan(plan)
   return result
 }
 
 function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairWork): TriedWork {
   const { fs, followLinks } = options
-  if (followLinks !== true) refuseLinkOutOfRoot(fs, target)
-  const foreign = foreignName(fs, target.dir)
+  if (followLinks !== true) refuseLinkOutOfLogDir(fs, target)
+  const foreign = foreignNameError(fs, target.dir)
   if (foreign !== undefined) {
-    const message = `a broker could not load ${target.shown}, so nothing was changed`
+    const message = `a broker could not load ${target.displayPath}, so nothing was changed`
     throw new RepairRefusedError(message, foreign, foreign.hint ?? '')
   }
-  const planned = work.planned ?? fingerprint(fs, target.dir)
+  const fingerprintBefore = work.fingerprintBefore ?? fingerprint(fs, target.dir)
   const losses =
     work.losses === 'own' ? undefined : (work.losses ?? new WriterLosses({ ...target, fs }))
   const trial = new Trial(fs, { endCheck: 'none' })
@@ -311,14 +311,14 @@ function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairW
   const outcome = work.plan(trial)
   refuseLostStart({ before: fs, after: overlay }, target)
   const judged = judgePlan(trial, target, outcome, losses)
-  return { work, overlay, outcome, judged, losses, planned, giveUp }
+  return { work, overlay, outcome, judged, losses, fingerprintBefore, giveUp }
 }
 
 /**
  * Builds the result and the plan from the run in memory. Unless this is a dry run, it throws
  * LossNotAcceptedError if the work needs a consent that the user has not given.
  */
-function describe(
+function buildPlan(
   target: RepairTarget,
   options: RepairOptions,
   trial: TriedWork,
@@ -337,7 +337,7 @@ function describe(
   // The state is read from the overlay now, before the disk below it changes.
   const after =
     state ??
-    folderState(overlay, target.dir, {
+    loadLogSummary(overlay, target.dir, {
       logStartOffset,
       isTiered: opensAsTiered(target, options),
     })
@@ -347,15 +347,17 @@ function describe(
   const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
   // In a dry run beside a running writer, the changes that this writer will make itself are left
   // out.
-  const writers = new Set(all.filter((change) => isWritersOwn(change, context)))
-  const writersFiles = new Set(Array.from(writers, ({ path }) => shownPath(target, path)))
+  const writerChanges = new Set(all.filter((change) => isMadeByClosingWriter(change, context)))
+  const writerFiles = new Set(
+    Array.from(writerChanges, ({ path }) => displayPathOfFile(target, path)),
+  )
   const reported = all.filter(
     (change) =>
-      isReported(target, change) && !writers.has(change) && work.concerns?.(change) !== false,
+      isReported(target, change) && !writerChanges.has(change) && work.concerns?.(change) !== false,
   )
   const before = readableEnd(fs, target.dir, {
     isIntact: loaded?.length === 0,
-    reached: (path, size) =>
+    knownBatchPosition: (path, size) =>
       all.some((change) => change.path === path)
         ? undefined
         : work.verifiedLogs?.lastKept(path, size),
@@ -368,16 +370,18 @@ function describe(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
-  const isRepeated = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
+  const followsFailedWriter = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
   // If the work has nothing to do and all changes are routine, the partition is not touched.
-  const isLeft =
-    isNeedless === true && !isRepeated && reported.every((change) => isRoutine(change, context))
-  const changes = isLeft ? [] : reported
-  const loadFindings = isLeft ? [] : (loaded ?? [])
+  const isLeftUntouched =
+    isNeedless === true &&
+    !followsFailedWriter &&
+    reported.every((change) => isRoutine(change, context))
+  const changes = isLeftUntouched ? [] : reported
+  const loadFindings = isLeftUntouched ? [] : (loaded ?? [])
   const findings = [
     ...loadFindings.map((finding) => repairFinding(target, finding)),
     ...found,
-  ].filter(({ file }) => !writersFiles.has(file))
+  ].filter(({ file }) => !writerFiles.has(file))
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),
     ...(work.isRoutine?.(change, context) === true && { isRoutine: true as const }),
@@ -391,13 +395,13 @@ function describe(
       ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
       : undefined
   const plan: RepairResult = {
-    partition: target.shown,
+    partition: target.displayPath,
     logStartOffset: after.logStartOffset,
     logEndOffsetBefore,
     logEndOffset: after.logEndOffset,
     segments: after.segments,
     bytesRemoved: logBytesRemoved(changes),
-    ...judged.unnamed,
+    ...judged.unrequested,
     ...(removed !== undefined && { removed }),
     ...(leftOpen !== undefined && { transactionsLeftOpen: leftOpen }),
     filesChanged,
@@ -412,46 +416,53 @@ function describe(
     deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
   const isSideOnly = (): boolean => giveUp === undefined && changesOnlySideFiles(facts)
   const { command, createsDirectory } = work
-  const keeps = options.backup && !dryRun
-  const kept =
-    keeps && giveUp === undefined && changes.length > 0
-      ? changesToKeep(plan, changes, context, options.backupDir)
+  const makesBackup = options.backup && !dryRun
+  const backedUpChanges =
+    makesBackup && giveUp === undefined && changes.length > 0
+      ? changesToBackUp(plan, changes, context, options.backupDir)
       : changes
   const backup =
-    keeps && (giveUp !== undefined || kept.length > 0)
-      ? { command, changes: kept, findings, createsDirectory }
+    makesBackup && (giveUp !== undefined || backedUpChanges.length > 0)
+      ? { command, changes: backedUpChanges, findings, createsDirectory }
       : undefined
-  return { result, plan: { ...trial, permit, changes, isRepeated, backup, deferral, isSideOnly } }
+  return {
+    result,
+    plan: { ...trial, permit, changes, followsFailedWriter, backup, deferral, isSideOnly },
+  }
 }
 
 /**
  * Makes the backup, and does the work a second time, on the disk.
  * @returns the display path of the backup directory, or undefined if none was made
  */
-function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): string | undefined {
+function applyPlan(
+  target: RepairTarget,
+  options: RepairOptions,
+  plan: RepairPlan,
+): string | undefined {
   const { fs, dryRun } = options
   const { work, overlay, changes, giveUp, permit } = plan
-  if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, overlay, fs)
+  if (dryRun && fs instanceof OverlayFileSystem) carryLogDirChanges(target, overlay, fs)
   // Accepting a loss counts as work even without changes, because the mark of an accepted gap may
   // change only the time of a file.
   const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
-  if (permit === undefined || (changes.length === 0 && !givesUp && !plan.isRepeated))
+  if (permit === undefined || (changes.length === 0 && !givesUp && !plan.followsFailedWriter))
     return undefined
   options.beforeChange?.()
   const backup = plan.backup && beginBackup(target, options, plan.backup)
   if (backup === undefined) ensureRoomToUnshare(fs, truncatedPaths(changes))
-  const keeping = backup?.keeping
+  const backupFs = backup?.backupFs
   try {
     requireUnchanged(fs, target, plan)
-    changePartition(target, options, plan.deferral(keeping?.hasBegun === true), () => {
-      giveUp?.(keeping ?? fs)
-      work.act({ fs: keeping ?? fs, permit }, changes)
+    runPartitionChange(target, options, plan.deferral(backupFs?.hasBegun === true), () => {
+      giveUp?.(backupFs ?? fs)
+      work.act({ fs: backupFs ?? fs, permit }, changes)
     })
   } catch (error) {
     // Another writer has the lock, so the backup is discarded, unless segments have changed
     // already. That can happen in work that locks the partition twice.
-    if (error instanceof PartitionLockedError && keeping?.hasReplacedLog === false)
-      keeping.discard()
+    if (error instanceof PartitionLockedError && backupFs?.hasReplacedLog === false)
+      backupFs.discard()
     throw error
   }
   return backup?.finish()
@@ -460,11 +471,11 @@ function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): 
 function requireUnchanged(
   fs: FileSystem,
   target: RepairTarget,
-  { planned, work }: TriedWork,
+  { fingerprintBefore, work }: TriedWork,
 ): void {
-  if (fingerprint(fs, target.dir) === planned) return
+  if (fingerprint(fs, target.dir) === fingerprintBefore) return
   throw new PartitionLockedError(
-    `${target.shown} was written to while "${work.command}" was being planned`,
+    `${target.displayPath} was written to while "${work.command}" was being planned`,
     {
       file: target.dir,
       hint: 'nothing was changed; run the command again when nothing else writes there',
@@ -476,14 +487,14 @@ function requireUnchanged(
  * Copies the changed checkpoints of the log directory into the shared overlay of a dry run, so that
  * the next partition sees them as this one would leave them.
  */
-function carryRootChanges(
+function carryLogDirChanges(
   target: RepairTarget,
   from: OverlayFileSystem,
   to: OverlayFileSystem,
 ): void {
-  const root = dirname(target.dir)
+  const logDir = dirname(target.dir)
   for (const { path, sizeAfter } of from.changes()) {
-    if (dirname(path) !== root || !isCheckpoint(path) || sizeAfter === undefined) continue
+    if (dirname(path) !== logDir || !isCheckpoint(path) || sizeAfter === undefined) continue
     replaceFile(to, path, from.readFile(path, sizeAfter))
   }
 }
@@ -492,27 +503,27 @@ function carryRootChanges(
  * Runs `work`, which changes a partition. If the command holds the lock of the log directory for
  * many partitions, the work runs under that lock and may defer what `deferral` allows.
  */
-export function changePartition(
+export function runPartitionChange(
   { dir }: RepairTarget,
   options: RepairOptions,
   deferral: Deferral,
   work: () => void,
 ): void {
-  if (options.lockedRoot === undefined) work()
-  else options.lockedRoot.change({ dir, deferral }, options, work)
+  if (options.lockedLogDir === undefined) work()
+  else options.lockedLogDir.change({ dir, deferral }, options, work)
 }
 
-interface FolderState {
+interface LogSummary {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
   readonly segments: number
 }
 
-function folderState(
+function loadLogSummary(
   fs: FileSystem,
   dir: string,
   start: Pick<LogOptions, 'logStartOffset' | 'isTiered'>,
-): FolderState {
+): LogSummary {
   return closeAfter(Log.load(dir, { fs, readOnly: true, ...start }), (log) => {
     return {
       logStartOffset: log.logStartOffset,
@@ -531,7 +542,7 @@ function readableEnd(
   dir: string,
   {
     isIntact,
-    reached,
+    knownBatchPosition,
   }: {
     /**
      * Whether opening the log found nothing to repair, so that the walk may start at the last index
@@ -542,7 +553,7 @@ function readableEnd(
      * Returns the byte position of the latest batch that is already known to be reachable, at which
      * the walk can start, or undefined if none is known.
      */
-    readonly reached: (path: string, size: number) => number | undefined
+    readonly knownBatchPosition: (path: string, size: number) => number | undefined
   },
 ): bigint | undefined {
   const base = segmentBases(fs, dir).at(-1)
@@ -551,5 +562,5 @@ function readableEnd(
   if (fs.stat(path)?.isFile !== true) return undefined
   const end = isIntact ? segmentEndOf(fs, dir, base) : undefined
   if (end?.isClean === true) return end.nextOffset
-  return endOfBatches(fs, path, (size) => reached(path, size) ?? 0) ?? base
+  return endOfBatches(fs, path, (size) => knownBatchPosition(path, size) ?? 0) ?? base
 }

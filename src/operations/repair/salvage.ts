@@ -9,7 +9,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
-import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
+import { refuseForeignDir } from '../../sources/locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import {
@@ -25,7 +25,7 @@ import {
   offsetOfFileName,
   osErrorCode,
   parseLogConfig,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   permitWithoutCuts,
   requireEmpty,
@@ -44,16 +44,16 @@ import {
 } from '../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import { withRightNames } from '../../sources/scan/false-names.ts'
-import { claimOf, type BatchPlace, HeaderCheck } from '../../sources/scan/header-check.ts'
+import { claimOf, type BatchEndPosition, HeaderCheck } from '../../sources/scan/header-check.ts'
 import { withOffset, withRightSize } from '../../sources/scan/header-correction.ts'
 import { countUnproven } from '../../sources/scan/unproven-batches.ts'
-import { shownPath, type RepairTarget } from './result.ts'
+import { displayPathOfFile, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
 import { partitionPath } from '../../sources/locate/resolve-path.ts'
-import { newCopies } from '../../sources/locate/new-copies.ts'
-import { isDamage } from '../../sources/read/damage.ts'
+import { newCopyDestinations } from '../../sources/locate/new-copies.ts'
+import { isBatchDamage } from '../../sources/read/damage.ts'
 
 /** A range of bytes in the source that is not in the new partition. */
 export interface LostBytes {
@@ -67,7 +67,7 @@ export interface LostBytes {
  * A range of offsets around damage that no valid batch contains. Both ends are included. `last` is
  * null if the range is at the end of the log, and its end is unknown.
  */
-export interface MissingOffsets {
+export interface SalvageGap {
   readonly first: bigint
   readonly last: bigint | null
 }
@@ -105,8 +105,8 @@ export interface SalvageResult {
    */
   readonly unprovenRecords: number
   /** The ranges of offsets in which the `dump` command finds those records. */
-  readonly unprovenOffsets: readonly MissingOffsets[]
-  readonly missingOffsets: readonly MissingOffsets[]
+  readonly unprovenOffsets: readonly SalvageGap[]
+  readonly missingOffsets: readonly SalvageGap[]
   readonly correctedFields: readonly CorrectedField[]
   readonly addedMarkers: readonly AddedMarker[]
   readonly transactionsInDoubt: readonly TransactionInDoubt[]
@@ -129,15 +129,17 @@ export interface SalvageResult {
  */
 export function salvagePartition(
   target: RepairTarget,
-  folder: string,
+  destinationDir: string,
   options: RepairOptions,
 ): SalvageResult {
   const { fs } = options
-  const isPartition = parsePartitionFolder(basename(resolve(folder))) !== undefined
-  const salvaged = isPartition ? folder : join(folder, salvagedName(target))
-  refuseStrangerInDataRoot(fs, folder, '--salvage')
-  const created = newCopies(fs, [salvaged], new Inputs([target.dir]), { flag: '--salvage' })
-  requireEmpty(fs, folder)
+  const isPartition = parsePartitionDir(basename(resolve(destinationDir))) !== undefined
+  const salvaged = isPartition ? destinationDir : join(destinationDir, salvagedName(target))
+  refuseForeignDir(fs, destinationDir, '--salvage')
+  const created = newCopyDestinations(fs, [salvaged], new Inputs([target.dir]), {
+    flag: '--salvage',
+  })
+  requireEmpty(fs, destinationDir)
   if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
   return closeAfter(created, () => {
     const [staged] = created.begin([salvaged], [{ fs, dir: target.dir }])
@@ -179,7 +181,7 @@ function salvageInto(
   const { fs } = options
   const source = withRightNames(SwapView.over(fs, target.dir), target.dir)
   const all = segmentBases(source, target.dir)
-  const stored = storedStartOf(partitionPath(fs, target.dir, target.shown, target.node)) ?? 0n
+  const stored = storedStartOf(partitionPath(fs, target.dir, target.displayPath, target.node)) ?? 0n
   const first = all.find((base) => source.exists(join(target.dir, logFileName(base))))
   const start = highest(stored, first)
   const bases = all.filter((_, i) => (all[i + 1] ?? stored + 1n) > stored)
@@ -219,7 +221,7 @@ function salvageInto(
  */
 export function salvagedName({ dir }: RepairTarget): string {
   const name = basename(dir)
-  if (parsePartitionFolder(name) !== undefined) return name
+  if (parsePartitionDir(name) !== undefined) return name
   return /^[\w.-]+-\d+(?=\D)/.exec(name)?.[0] ?? `${name.replace(/[^\w.-]/g, '_')}-0`
 }
 
@@ -250,7 +252,7 @@ function copySideFiles(fs: FileSystem, from: string, to: string): void {
   fs.syncDirectory(to)
 }
 
-interface SourcePlace extends BatchPlace {
+interface SourcePlace extends BatchEndPosition {
   /** The path of the `.log` file that holds the batch. */
   readonly path: string
   readonly position: number
@@ -266,17 +268,17 @@ class Salvage {
   /** The new log, or undefined in a dry run. */
   readonly #log: Log | undefined
   readonly #lost: LostBytes[] = []
-  #unproven = 0
+  #unprovenCount = 0
   /** The length of `#lost` and the count of unproven records at the last valid batch. */
   #lostBefore = { ranges: 0, unproven: 0 }
   /**
    * The offsets of the records that parse in damaged bytes. The last range has no end until a valid
    * batch follows it.
    */
-  readonly #unprovenOffsets: MissingOffsets[] = []
+  readonly #unprovenOffsets: SalvageGap[] = []
   /** The offsets of the lost segments before the first remaining one. */
-  readonly #missingAtStart: MissingOffsets[] = []
-  readonly #missing: MissingOffsets[] = []
+  readonly #missingAtStart: SalvageGap[] = []
+  readonly #missing: SalvageGap[] = []
   /** The most recent range of offsets that was skipped without damage, as compaction leaves it. */
   #gap = { first: 0n, last: -1n }
   readonly #logStartOffset: bigint
@@ -291,7 +293,7 @@ class Salvage {
   readonly #outcomes: TransactionOutcomes
   readonly #markers: AddedMarker[] = []
   /** Whether anything was lost since the last batch that was kept. */
-  #isBroken = false
+  #hasRecentLoss = false
 
   constructor(
     target: RepairTarget,
@@ -323,7 +325,7 @@ class Salvage {
         const { position } = event
         const place = { path, segment: baseOffset, position, end: walk.position }
         if (event.kind === 'batch') {
-          this.#take(walk.whole(event.batch), place)
+          this.#copyBatch(walk.whole(event.batch), place)
           continue
         }
         const correction = withRightSize(file, { position, end: event.end, logEnd: walk.end })
@@ -335,7 +337,7 @@ class Salvage {
         const { batch, end } = correction
         this.#correct(place, correction)
         walk.seek(end)
-        this.#take(batch, { ...place, end })
+        this.#copyBatch(batch, { ...place, end })
       }
     })
   }
@@ -354,13 +356,15 @@ class Salvage {
       if (before?.fate === 'lost')
         this.#missingAtStart.push({ first: before.from, last: before.to - 1n })
     }
-    this.#pass(this.#absences.between({ from: this.#nextOffset, to: baseOffset }))
-    this.#replace(this.#outcomes.lostBefore({ baseOffset }))
+    this.#noteAbsence(this.#absences.between({ from: this.#nextOffset, to: baseOffset }))
+    this.#replaceMarkers(this.#outcomes.lostBefore({ baseOffset }))
     if (log === undefined || log.segments.at(-1)?.size === 0) return
     // After a loss the new segment starts at the log end, because a gap between segments would
     // still look like a loss in the new partition. An empty segment keeps its base offset, because
     // only its name records the log end.
-    log.roll(this.#isBroken && !isEmpty ? log.logEndOffset : highest(baseOffset, log.logEndOffset))
+    log.roll(
+      this.#hasRecentLoss && !isEmpty ? log.logEndOffset : highest(baseOffset, log.logEndOffset),
+    )
   }
 
   /**
@@ -368,22 +372,22 @@ class Salvage {
    * after the last segment.
    */
   finish(): void {
-    this.#pass(this.#absences.atEnd(this.#nextOffset))
-    this.#replace(this.#outcomes.lostAtEnd())
+    this.#noteAbsence(this.#absences.atEnd(this.#nextOffset))
+    this.#replaceMarkers(this.#outcomes.lostAtEnd())
   }
 
-  #pass(absence: Absence | undefined): void {
-    this.#isBroken ||= absence?.fate === 'lost'
+  #noteAbsence(absence: Absence | undefined): void {
+    this.#hasRecentLoss ||= absence?.fate === 'lost'
   }
 
   /** Appends a new transaction marker for each lost one at or above the log start. */
-  #replace(markers: readonly LostMarker[]): void {
+  #replaceMarkers(markers: readonly LostMarker[]): void {
     for (const marker of markers) {
       const { producerId, firstOffset, lastOffset: offset, outcome } = marker
       if (offset < this.#logStartOffset) continue
       if (this.#log !== undefined) appendMarker(this.#log, marker)
       this.#markers.push({ offset, producerId, firstOffset, outcome })
-      this.#isBroken = true
+      this.#hasRecentLoss = true
     }
   }
 
@@ -399,29 +403,38 @@ class Salvage {
     { path, position }: SourcePlace,
     { field, before, after }: Pick<CorrectedField, 'field' | 'before' | 'after'>,
   ): void {
-    this.#corrected.push({ file: shownPath(this.#target, path), position, field, before, after })
+    this.#corrected.push({
+      file: displayPathOfFile(this.#target, path),
+      position,
+      field,
+      before,
+      after,
+    })
   }
 
   /**
    * Copies a batch with a correct checksum, or records it as lost if its offsets are wrong or the
    * engine refuses it.
    */
-  #take(found: Batch, place: SourcePlace): void {
+  #copyBatch(found: Batch, place: SourcePlace): void {
     const { path, position } = place
     // A compressed message of magic 0 or 1 has its base offset in its records. If they cannot be
     // read, no log accepts it.
     try {
       void found.baseOffset
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isBatchDamage(error)) throw error
       return this.#lose(path, position, found.sizeInBytes, error.message)
     }
-    const before = { nextOffset: this.#nextOffset, isAdjacent: position === 0 || !this.#isBroken }
+    const before = {
+      nextOffset: this.#nextOffset,
+      isAdjacent: position === 0 || !this.#hasRecentLoss,
+    }
     const problem = this.#check.offsetProblem(claimOf(found), place, before)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
     const kept = batch && this.#undeleted(batch)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
-    if (batch !== undefined) this.#replace(this.#outcomes.lostBefore(batch))
+    if (batch !== undefined) this.#replaceMarkers(this.#outcomes.lostBefore(batch))
     const refusal = batch === undefined ? `its ${problem?.text}` : kept && this.#append(kept, place)
     if (refusal !== undefined) {
       if (!found.isControl) this.#addUnproven(found.count ?? 0)
@@ -435,15 +448,15 @@ class Salvage {
     }
     if (baseOffset > this.#nextOffset) {
       const gap = { first: this.#nextOffset, last: baseOffset - 1n }
-      if (this.#isBroken) this.#missing.push(gap)
+      if (this.#hasRecentLoss) this.#missing.push(gap)
       else this.#gap = gap
       if (gap.last < this.#logStartOffset) this.#forgetDeleted()
     }
     // The marker may be unreadable here, because a dry run has no log that would have refused it.
     ifIntact(() => this.#outcomes.observe(batch ?? found))
-    this.#isBroken = false
+    this.#hasRecentLoss = false
     this.#endUnproven(baseOffset)
-    this.#lostBefore = { ranges: this.#lost.length, unproven: this.#unproven }
+    this.#lostBefore = { ranges: this.#lost.length, unproven: this.#unprovenCount }
     this.#nextOffset = lastOffset + 1n
     if (kept === undefined) return
     this.#batches++
@@ -469,12 +482,12 @@ class Salvage {
    */
   #forgetDeleted(): void {
     this.#lost.length = this.#lostBefore.ranges
-    this.#unproven = this.#lostBefore.unproven
+    this.#unprovenCount = this.#lostBefore.unproven
     if (this.#unprovenOffsets.at(-1)?.last === null) this.#unprovenOffsets.pop()
   }
 
   #addUnproven(records: number): void {
-    this.#unproven += records
+    this.#unprovenCount += records
     if (records > 0 && this.#unprovenOffsets.at(-1)?.last !== null)
       this.#unprovenOffsets.push({ first: this.#nextOffset, last: null })
   }
@@ -527,18 +540,18 @@ class Salvage {
   }
 
   #lose(path: string, position: number, bytes: number, reason: string): void {
-    this.#isBroken = true
+    this.#hasRecentLoss = true
     this.#outcomes.damaged()
-    this.#lost.push({ file: shownPath(this.#target, path), position, bytes, reason })
+    this.#lost.push({ file: displayPathOfFile(this.#target, path), position, bytes, reason })
   }
 
   result(salvaged: string): SalvageResult {
     const start = this.#logStartOffset
-    const missing = this.#isBroken
+    const missing = this.#hasRecentLoss
       ? [...this.#missing, { first: this.#nextOffset, last: null }]
       : this.#missing
     return {
-      partition: this.#target.shown,
+      partition: this.#target.displayPath,
       salvaged,
       logStartOffset: start,
       logEndOffset: highest(
@@ -548,7 +561,7 @@ class Salvage {
       batches: this.#batches,
       bytes: this.#bytes,
       lostBytes: this.#lost,
-      unprovenRecords: this.#unproven,
+      unprovenRecords: this.#unprovenCount,
       unprovenOffsets: this.#unprovenOffsets,
       missingOffsets: [
         ...this.#missingAtStart,

@@ -11,24 +11,24 @@ import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadat
 import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   corruptionOf,
-  dataRootOf,
+  logDirOf,
   diskFileSystem,
   type FileSystem,
   checkpointedName,
   findStartInEpochs,
   isBlankCheckpoint,
-  isCheckpointedFolder,
+  isCheckpointedDir,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
   offsetOfFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   readLogStarts,
   rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  ROOT_CHECKPOINTS,
+  LOG_DIR_CHECKPOINTS,
   wholeLinesOf,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
@@ -42,14 +42,14 @@ import {
   topicIdsBeside,
   type TopicIdSource,
 } from '../../sources/locate/topic-ids.ts'
-import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
+import { displayPathOfFile, type RepairFinding, type RepairTarget } from './result.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { repairCommand } from '../../sources/hints.ts'
 
 /** The sources of the topic id that a damaged `partition.metadata` has lost. */
-export interface TopicIds {
+export interface TopicIdSources {
   /** Looks up the id of a topic, as in the metadata log. It is asked first. */
   readonly topicIdOf?: TopicIdSource | undefined
   /** The id that the user gave with `--topic-id`. It is used only if no other source has one. */
@@ -66,27 +66,29 @@ export type RebuiltSideFiles = Map<string, RepairFinding>
  * checked again. A broker takes a missing line as 0 and finds the true value itself, except for the
  * log start offset.
  */
-export function rebuildRootCheckpoints(
+export function rebuildLogDirCheckpoints(
   target: RepairTarget,
   overlay: FileSystem,
   rebuilt: RebuiltSideFiles,
 ): void {
-  const root = dataRootOf(overlay, target.dir)
-  if (root === undefined) return
-  for (const name of ROOT_CHECKPOINTS) {
-    const path = join(root, name)
+  const logDir = logDirOf(overlay, target.dir)
+  if (logDir === undefined) return
+  for (const name of LOG_DIR_CHECKPOINTS) {
+    const path = join(logDir, name)
     const reason =
       corruptionOf(overlay, path, rereadOffsetCheckpoint) ??
-      (name === LOG_START_OFFSET_CHECKPOINT_NAME ? lossOfStarts(overlay, path, target) : undefined)
+      (name === LOG_START_OFFSET_CHECKPOINT_NAME
+        ? lostStartsReason(overlay, path, target)
+        : undefined)
     if (reason === undefined) continue
-    const starts = firstOffsets(overlay, root)
+    const starts = firstOffsets(overlay, logDir)
     let lines = starts
-    if (name === LOG_START_OFFSET_CHECKPOINT_NAME) lines = readLogStarts(overlay, root)
+    if (name === LOG_START_OFFSET_CHECKPOINT_NAME) lines = readLogStarts(overlay, logDir)
     else if (name !== RECOVERY_POINT_CHECKPOINT_NAME) lines = possibleLines(overlay, path, starts)
     writeOffsetCheckpoint(overlay, path, lines)
     const kept = `${lines.size} of ${starts.size} partitions have an entry`
     rebuilt.set(path, {
-      file: shownPath(target, path),
+      file: displayPathOfFile(target, path),
       message: `it cannot be read (${reason}), so it is rebuilt: ${kept}`,
     })
   }
@@ -97,7 +99,7 @@ export function rebuildRootCheckpoints(
  * undefined. A broker takes a missing or empty file for one without entries, and would serve
  * records that the leader epochs show to be deleted.
  */
-function lossOfStarts(fs: FileSystem, path: string, { dir }: RepairTarget): string | undefined {
+function lostStartsReason(fs: FileSystem, path: string, { dir }: RepairTarget): string | undefined {
   if (!isBlankCheckpoint(fs, path) || findStartInEpochs(fs, dir) === undefined) return undefined
   return fs.exists(path) ? 'it is empty' : 'it is missing'
 }
@@ -107,13 +109,13 @@ function lossOfStarts(fs: FileSystem, path: string, { dir }: RepairTarget): stri
  * still show it.
  */
 export function lostLogStart(target: RepairTarget, fs: FileSystem): RepairFinding | undefined {
-  const root = dataRootOf(fs, target.dir)
-  const path = root && join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
-  const reason = path && lossOfStarts(fs, path, target)
+  const logDir = logDirOf(fs, target.dir)
+  const path = logDir && join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
+  const reason = path && lostStartsReason(fs, path, target)
   if (path === undefined || reason === undefined) return undefined
   return {
-    file: shownPath(target, path),
-    message: `${reason}, so Kafka would serve deleted records again: "${repairCommand('reindex', target.shown)}" rebuilds it`,
+    file: displayPathOfFile(target, path),
+    message: `${reason}, so Kafka would serve deleted records again: "${repairCommand('reindex', target.displayPath)}" rebuilds it`,
   }
 }
 
@@ -134,7 +136,7 @@ export function rebuildPartitionMetadata(
   target: RepairTarget,
   overlay: FileSystem,
   rebuilt: RebuiltSideFiles,
-  { topicIdOf, topicId: given }: TopicIds = {},
+  { topicIdOf, topicId: given }: TopicIdSources = {},
 ): CorruptCheckpointError | undefined {
   const path = join(target.dir, PARTITION_METADATA_NAME)
   const problem = topicIdProblem(overlay, target.dir)
@@ -143,7 +145,7 @@ export function rebuildPartitionMetadata(
   const damage = rewriteTopicId(overlay, target.dir, topicId)
   if (topicId === undefined) return damage
   rebuilt.set(path, {
-    file: shownPath(target, path),
+    file: displayPathOfFile(target, path),
     message: `${problem}, so it is rebuilt with topic id ${topicId}`,
   })
   return undefined
@@ -166,24 +168,24 @@ const siblingsInNode = weaklyMemoized(({ fs }: NodeLayout) => siblingsOn(fs))
 export function missingTopicId(
   target: RepairTarget,
   fs: FileSystem,
-  { topicIdOf = (_, topic) => target.node?.topic(topic)?.topicId }: TopicIds = {},
+  { topicIdOf = (_, topic) => target.node?.topic(topic)?.topicId }: TopicIdSources = {},
 ): RepairFinding | undefined {
-  const { dir, shown, node } = target
+  const { dir, displayPath, node } = target
   // The metadata log needs no such file, because its topic id is fixed, and formatting does not
   // write it.
-  if (fs.exists(join(dir, PARTITION_METADATA_NAME)) || !isCheckpointedFolder(basename(dir)))
+  if (fs.exists(join(dir, PARTITION_METADATA_NAME)) || !isCheckpointedDir(basename(dir)))
     return undefined
-  const root = dataRootOf(fs, dir)
-  if (root === undefined || metadataModeOf(fs, root) !== 'kraft') return undefined
+  const logDir = logDirOf(fs, dir)
+  if (logDir === undefined || metadataModeOf(fs, logDir) !== 'kraft') return undefined
   const { hint } = missingTopicIdHint(
     fs,
-    shown,
+    displayPath,
     topicIdOf,
     siblingsOf(target),
     node?.metadata.found?.state,
   )
   return {
-    file: join(shown, PARTITION_METADATA_NAME),
+    file: join(displayPath, PARTITION_METADATA_NAME),
     message: `the file stays missing, so a broker would rename the directory as a stray partition: ${hint}`,
   }
 }
@@ -213,7 +215,7 @@ export function rebuildEpochs(
         ? 'it has no entries'
         : 'it is missing'
   rebuilt.set(path, {
-    file: shownPath(target, path),
+    file: displayPathOfFile(target, path),
     message: `${why}, so it is rebuilt: ${epochs}`,
   })
 }
@@ -222,11 +224,11 @@ export function rebuildEpochs(
  * Returns the base offset of the first segment of each partition that belongs in the checkpoints,
  * by the name of its directory.
  */
-function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
+function firstOffsets(fs: FileSystem, logDir: string): Map<string, bigint> {
   const offsets = new Map<string, bigint>()
-  for (const name of fs.list(root)) {
-    if (!isCheckpointedFolder(name)) continue
-    const dir = join(root, name)
+  for (const name of fs.list(logDir)) {
+    if (!isCheckpointedDir(name)) continue
+    const dir = join(logDir, name)
     if (fs.stat(dir)?.isFile !== false) continue
     const bases = fs
       .list(dir)
@@ -262,7 +264,7 @@ function possibleLines(
  */
 export function ensureTopicId(
   targets: readonly RepairTarget[],
-  { topicIdOf, topicId }: TopicIds,
+  { topicIdOf, topicId }: TopicIdSources,
   fs: FileSystem = diskFileSystem,
 ): void {
   if (topicId === undefined) return
@@ -280,26 +282,30 @@ export function ensureTopicId(
   >()
   const siblings = siblingsOn(fs)
   for (const target of targets.filter((each) => needsTopicId(each, fs))) {
-    const topic = parsePartitionFolder(basename(target.dir))?.topic
+    const topic = parsePartitionDir(basename(target.dir))?.topic
     lacking.set(topic, { ...target, known: knownTopicId(fs, target.dir, topicIdOf, siblings) })
   }
   const unknown = [...lacking].filter(([, { known }]) => known === undefined)
   const [[topic, target] = []] = unknown
   if (target === undefined) {
-    const [[other, { shown = '', known } = {}] = []] = lacking
+    const [[other, { displayPath = '', known } = {}] = []] = lacking
     const isRight = [...lacking.values()].some((each) => each.known === topicId)
     if (other === undefined || isRight) return
-    refuse(`topic ${other} has the id ${known}`, `"${repairCommand('reindex', shown)}" finds it`)
+    refuse(
+      `topic ${other} has the id ${known}`,
+      `"${repairCommand('reindex', displayPath)}" finds it`,
+    )
   } else if (unknown.length > 1) {
     const topics = unknown.map(([name]) => name).join(', ')
     refuse(
       `an id belongs to one topic, but several lack theirs: ${topics}`,
-      noTopicIdHint(target.shown).hint,
+      noTopicIdHint(target.displayPath).hint,
     )
   } else {
     const beside = topicIdsBeside(fs, target.dir, (each) => each !== topic)
     const known = [{ topic: METADATA_TOPIC, id: METADATA_TOPIC_ID }, ...beside]
     const other = known.find(({ id }) => id === topicId)
-    if (other !== undefined) refuse(`topic ${other.topic} has it`, noTopicIdHint(target.shown).hint)
+    if (other !== undefined)
+      refuse(`topic ${other.topic} has it`, noTopicIdHint(target.displayPath).hint)
   }
 }

@@ -14,7 +14,7 @@ import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import {
   checkpointedName,
   CLEANED_SUFFIX,
-  dataRootOf,
+  logDirOf,
   type FileChange,
   type FileSystem,
   findCheckpointed,
@@ -23,13 +23,13 @@ import {
   OWN_CHECKPOINT_NAME,
   parseFileName,
   PARTITION_LOCK_NAME,
-  type RaisedPoint,
-  readRootState,
+  type RaisedRecoveryPoint,
+  readLogDirState,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  FixedRootFileSystem,
-  type RootFiles,
-  type RootState,
-  type SideChange,
+  FrozenLogDirFileSystem,
+  type FrozenLogDirFiles,
+  type LogDirState,
+  type SideFileChange,
   type SideFile,
   CachedPartitionFileSystem,
   SWAP_SUFFIX,
@@ -63,13 +63,13 @@ export interface SidePlan {
   /** The notes on lost offsets, which the command passes to `RepairOptions.onLoss`. */
   readonly notes: readonly string[]
   /** The new recovery point, or undefined if it does not change. */
-  readonly point?: RaisedPoint | undefined
+  readonly recoveryPoint?: RaisedRecoveryPoint | undefined
   /** The files to write. It is undefined in a dry run, and if nothing changes. */
   readonly write?: SideWrite | undefined
 }
 
 export interface SideWrite {
-  readonly change: SideChange
+  readonly change: SideFileChange
   readonly backup: BackupPlan | undefined
   /**
    * The fingerprint of the partition (the names, sizes and times of its files) when it was planned.
@@ -80,15 +80,15 @@ export interface SideWrite {
    * The state that the log directory's checkpoints and markers gave the partition when it was
    * planned.
    */
-  readonly rootState: RootState | undefined
+  readonly logDirState: LogDirState | undefined
 }
 
 /** The partitions that a command repairs, as plain data that can be sent to a worker. */
 export interface SideJob {
   /** The files of each log directory that the plans depend on, by the path of the directory. */
-  readonly roots: ReadonlyMap<string, RootFiles>
+  readonly logDirs: ReadonlyMap<string, FrozenLogDirFiles>
   /** The partitions in the command's order. An entry is undefined if its partition gets no plan. */
-  readonly targets: readonly (Pick<PartitionPath, 'dir' | 'shown' | 'root'> | undefined)[]
+  readonly targets: readonly (Pick<PartitionPath, 'dir' | 'displayPath' | 'logDir'> | undefined)[]
   /** The options of the command that are plain data. */
   readonly options: Readonly<Record<string, unknown>>
   /**
@@ -107,7 +107,7 @@ const BYTES_PER_CHANGE = 1000
  */
 export function sidePlanner<O extends RepairOptions>(
   kind: SideRepairKind<O>,
-  { roots, targets, options, callbacks }: SideJob,
+  { logDirs, targets, options, callbacks }: SideJob,
   { fs, nodes }: { readonly fs: FileSystem; readonly nodes: ReadonlyMap<string, NodeLayout> },
 ): Task<SidePlan> {
   const declining = Object.fromEntries(callbacks.map((name) => [name, decline]))
@@ -120,18 +120,18 @@ export function sidePlanner<O extends RepairOptions>(
   } as unknown as O
   const planOf = (target: SideJob['targets'][number]): SidePlan | undefined => {
     if (target === undefined) return undefined
-    const { dir, shown, root } = target
-    const [files, node] = root === undefined ? [] : [roots.get(root), nodes.get(root)]
+    const { dir, displayPath, logDir } = target
+    const [files, node] = logDir === undefined ? [] : [logDirs.get(logDir), nodes.get(logDir)]
     const cached = new CachedPartitionFileSystem(
-      files ? new FixedRootFileSystem(fs, files, dir) : fs,
+      files ? new FrozenLogDirFileSystem(fs, files, dir) : fs,
       dir,
     )
     try {
       // The partition's log directory may have changed since the job was made, because `reindex`
       // can turn a plain directory of partitions into a log directory.
-      if (dataRootOf(cached, dir) !== root) return undefined
+      if (logDirOf(cached, dir) !== logDir) return undefined
       const config = topicSettings(cached, node && (() => node))(dir, common.config).applied
-      return planPartition(kind, { dir, shown, node }, { ...common, fs: cached, config })
+      return planPartition(kind, { dir, displayPath, node }, { ...common, fs: cached, config })
     } catch {
       // The command then repairs the partition without a plan, and reports the error if it occurs
       // again.
@@ -181,7 +181,7 @@ function planPartition<O extends RepairOptions>(
   return {
     result,
     notes,
-    point: raisedPointOf(fs, target.dir, plan),
+    recoveryPoint: raisedPointOf(fs, target.dir, plan),
     write: writes ? sideWriteOf(fs, target.dir, plan) : undefined,
   }
 }
@@ -204,7 +204,7 @@ function raisedPointOf(
   fs: FileSystem,
   dir: string,
   { changes, overlay }: RepairPlan,
-): RaisedPoint | undefined {
+): RaisedRecoveryPoint | undefined {
   const path = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
   if (!changes.some((change) => change.path === path)) return undefined
   const [from, to] = [fs, overlay].map((each) => findCheckpointed(each, path, basename(dir)))
@@ -212,11 +212,11 @@ function raisedPointOf(
 }
 
 function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
-  const { work, overlay, backup, planned } = plan
+  const { work, overlay, backup, fingerprintBefore } = plan
   const changes = plan.changes.filter(({ path }) => dirname(path) === dir)
-  const rootState = readRootState(fs, dir)
+  const logDirState = readLogDirState(fs, dir)
   const isRepeatedAfterCrash =
-    rootState !== undefined && work.isRecovery === true && plan.deferral(false) === 'syncs'
+    logDirState !== undefined && work.isRecovery === true && plan.deferral(false) === 'syncs'
   const fileOf = (change: FileChange): SideFile => {
     const { path, sizeAfter } = change
     if (sizeAfter === undefined) return { path, bytes: undefined }
@@ -238,8 +238,8 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
     },
     // New files take nothing away, so they alone need no backup.
     backup: changes.some(({ sizeBefore }) => sizeBefore !== undefined) ? backup : undefined,
-    fingerprint: planned,
-    rootState,
+    fingerprint: fingerprintBefore,
+    logDirState,
   }
 }
 

@@ -4,7 +4,7 @@
  * in place. That must not prevent its segments from being restored.
  */
 import { join } from 'node:path'
-import { type Backup, isUnfinished } from '../../sources/locate/backup-manifests.ts'
+import { type Backup, isBackupUnfinished } from '../../sources/locate/backup-manifests.ts'
 import {
   type BackupEntry,
   type BackupManifest,
@@ -26,7 +26,7 @@ export function withoutSpoiledIndexes(
   dir: string,
   { backupDir, manifest }: Backup,
 ): { readonly manifest: BackupManifest; readonly lacksIndexes: boolean } {
-  if (!isUnfinished(fs, backupDir)) return { manifest, lacksIndexes: false }
+  if (!isBackupUnfinished(fs, backupDir)) return { manifest, lacksIndexes: false }
   const spoiled = manifest.files.filter(
     ({ file, kept, bytes }) =>
       INDEX.test(file) && kept !== null && fs.stat(join(backupDir, kept))?.size !== bytes,

@@ -4,7 +4,7 @@
  */
 import { basename } from 'node:path'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { PartitionError } from '../../sources/error-json.ts'
 import { strayProblem } from '../../sources/start-checks/strays.ts'
@@ -20,19 +20,19 @@ import type { RepairResult } from './result.ts'
 export function* startErrors(
   { fs, paths, named, topic }: Source,
   results: OneOrList<RepairResult>,
-): Generator<readonly [root: string, error: KafkatsError], void> {
-  const roots = paths.filter((_, i) => topic === undefined && named[i]?.kind === 'data-root')
-  for (const root of roots) {
-    for (const { message, file, hint } of startProblems(fs, root, roots)) {
-      const text = `${root} needs more than a recovery: ${message}`
-      yield [root, new CorruptCheckpointError(text, { file, hint, kafkaError: undefined })]
+): Generator<readonly [logDir: string, error: KafkatsError], void> {
+  const logDirs = paths.filter((_, i) => topic === undefined && named[i]?.kind === 'data-root')
+  for (const logDir of logDirs) {
+    for (const { message, file, hint } of startProblems(fs, logDir, logDirs)) {
+      const text = `${logDir} needs more than a recovery: ${message}`
+      yield [logDir, new CorruptCheckpointError(text, { file, hint, kafkaError: undefined })]
     }
-    const strays = strayProblem(fs, root)
+    const strays = strayProblem(fs, logDir)
     if (strays === undefined) continue
     const hint = `${strays.hint}${settingsHint([results].flat())}`
     yield [
-      root,
-      new CorruptCheckpointError(strays.message, { file: root, hint, kafkaError: undefined }),
+      logDir,
+      new CorruptCheckpointError(strays.message, { file: logDir, hint, kafkaError: undefined }),
     ]
   }
 }
@@ -42,7 +42,7 @@ export function* startErrors(
  * it. The removed records still hold the configs of the topics.
  */
 function settingsHint(results: readonly (RepairResult | PartitionError)[]): string {
-  const metadata = results.find(({ partition }) => basename(partition) === METADATA_FOLDER)
+  const metadata = results.find(({ partition }) => basename(partition) === METADATA_DIR_NAME)
   if (metadata === undefined || !('backup' in metadata) || metadata.backup === null) return ''
   return `. Run "kafkats restore ${shellQuoted(metadata.backup)}" first, because the removed records hold the topics' configs`
 }

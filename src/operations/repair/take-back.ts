@@ -4,9 +4,9 @@
  * behind if it is killed.
  */
 import { join, resolve } from 'node:path'
-import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
-import { follow } from '../../sources/locate/resolve-path.ts'
-import { holdsSegments, isFolder, nameOfWork, takeBackAll } from '../../storage/index.ts'
+import { createRegisteredPartitions } from '../../internal-topics/placement/keep-registered.ts'
+import { followPath } from '../../sources/locate/resolve-path.ts'
+import { holdsSegments, isFolder, describeJournal, rollBackAll } from '../../storage/index.ts'
 import type { RepairOptions } from './run.ts'
 
 /**
@@ -14,22 +14,22 @@ import type { RepairOptions } from './run.ts'
  * remain need recovery, as after any kill.
  * @returns false if no log is left at the path
  */
-export function takeBackAt(
+export function rollBackAt(
   path: string,
   options: RepairOptions,
   onNote: (text: string) => void,
 ): boolean {
   const { fs } = options
-  const dir = isFolder(fs, resolve(path)) ? follow(fs, path).absolute : resolve(path)
-  const wasFolder = isFolder(fs, dir)
-  const taken = takeBackAll(fs, dir, options)
-  for (const work of taken) {
-    if (work.kind === 'copy') keepRegistered(fs, work.dir, Object.keys(work.partitions))
-    onNote(`${nameOfWork(work)} in ${path} was taken back`)
+  const dir = isFolder(fs, resolve(path)) ? followPath(fs, path).absolute : resolve(path)
+  const wasDir = isFolder(fs, dir)
+  const rolledBack = rollBackAll(fs, dir, options)
+  for (const work of rolledBack) {
+    if (work.kind === 'copy') createRegisteredPartitions(fs, work.dir, Object.keys(work.partitions))
+    onNote(`${describeJournal(work)} in ${path} was taken back`)
   }
   // The path is not a directory, which the recovery that follows will report.
-  if (taken.length === 0 && !wasFolder) return true
-  if (taken.length === 0) onNote(`nothing in ${path} is unfinished`)
+  if (rolledBack.length === 0 && !wasDir) return true
+  if (rolledBack.length === 0) onNote(`nothing in ${path} is unfinished`)
   if (!isFolder(fs, dir)) return false
   return ['.', ...fs.list(dir)].some((name) => holdsSegments(fs, join(dir, name)))
 }

@@ -5,8 +5,8 @@
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
-  dataRootOf,
-  DELETE_FOLDER_SUFFIX,
+  logDirOf,
+  DELETE_DIR_SUFFIX,
   diskFileSystem,
   ensureNoBroker,
   type FileSystem,
@@ -17,7 +17,7 @@ import type { RepairOptions } from './run.ts'
 import type { RepairTarget } from './result.ts'
 import {
   type FilePath,
-  needLog,
+  requireLog,
   type PartitionPath,
   resolvePath,
 } from '../../sources/locate/resolve-path.ts'
@@ -44,7 +44,7 @@ export function repairTargets(
     .flatMap((found) =>
       found.kind === 'data-root'
         ? found.partitions.filter(
-            (each) => !each.name.endsWith(DELETE_FOLDER_SUFFIX) && canRepair(each),
+            (each) => !each.name.endsWith(DELETE_DIR_SUFFIX) && canRepair(each),
           )
         : partitionOf(found),
     )
@@ -75,11 +75,14 @@ export function repairTarget(path: string, fs: FileSystem = diskFileSystem): Par
  * {@link repairTargets} does.
  */
 export function topicTargets(source: Source): readonly PartitionPath[] {
-  const root = source.named.find(({ kind }) => kind === 'data-root')
-  if (root !== undefined && source.topics === undefined) {
+  const logDir = source.named.find(({ kind }) => kind === 'data-root')
+  if (logDir !== undefined && source.topics === undefined) {
     throw new InvalidArgumentError(
-      `${root.shown} is a log directory; this command works on chosen topics of it`,
-      { file: root.shown, hint: 'name the topics with --topic, or name partition directories' },
+      `${logDir.displayPath} is a log directory; this command works on chosen topics of it`,
+      {
+        file: logDir.displayPath,
+        hint: 'name the topics with --topic, or name partition directories',
+      },
     )
   }
   return [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]
@@ -94,16 +97,16 @@ export function refuseRunningBrokers(
   options: Pick<RepairOptions, 'fs' | 'brokerIsStopped' | 'lockProbe'>,
 ): void {
   const { fs, brokerIsStopped, lockProbe: probe } = options
-  const roots = new Set(targets.map(({ dir }) => dataRootOf(fs, dir)))
-  for (const root of roots) {
-    if (root === undefined) continue
-    ensureNoBroker(fs, root, { brokerIsStopped, ...(probe !== undefined && { probe }) })
+  const logDirs = new Set(targets.map(({ dir }) => logDirOf(fs, dir)))
+  for (const logDir of logDirs) {
+    if (logDir === undefined) continue
+    ensureNoBroker(fs, logDir, { brokerIsStopped, ...(probe !== undefined && { probe }) })
   }
 }
 
 function partitionOf(found: PartitionPath | FilePath): PartitionPath {
-  if (found.kind === 'partition') return canRepair(found) ? found : needLog(found)
-  const path = found.shown
+  if (found.kind === 'partition') return canRepair(found) ? found : requireLog(found)
+  const path = found.displayPath
   throw new InvalidArgumentError(`${path} is a file; this command works on a whole partition`, {
     file: path,
     hint:

@@ -19,13 +19,13 @@ import {
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import {
-  CHUNK_BYTES,
+  CHECKSUM_CHUNK_BYTES,
   ChunksAhead,
   planChunks,
   THREADS_FROM_BYTES,
 } from '../../sources/parallel/chunks.ts'
 
-export interface RepairThreadsOptions {
+export interface ChecksumThreadsOptions {
   /** The file system of the repair. The workers do not use it, and read the disk directly. */
   readonly fs: FileSystem
   /** The number of threads. By default it is as many as the cores and the memory allow. */
@@ -56,7 +56,7 @@ interface PlannedLog {
  * about the bytes at a position, so recovery decides exactly as it would without the threads. The
  * owner must call `close`.
  */
-export class RepairThreads {
+export class ChecksumThreads {
   readonly verifiedLogs: VerifiedLogs
   readonly #workers = new WorkAhead('repair')
   readonly #logs: readonly PlannedLog[]
@@ -77,14 +77,14 @@ export class RepairThreads {
   /**
    * Starts the threads for a partition. None is started if the partition is too small to benefit.
    */
-  static start(dir: string, options: RepairThreadsOptions): RepairThreads {
-    const { chunkBytes = CHUNK_BYTES } = options
+  static start(dir: string, options: ChecksumThreadsOptions): ChecksumThreads {
+    const { chunkBytes = CHECKSUM_CHUNK_BYTES } = options
     // In a dry run beside a writer, the workers could read files that the writer has replaced since
     // the dry run opened them.
     const isAlone = options.threads === 1 || isDryRunBesideWriter(options.fs, dir)
     const logs = isAlone ? [] : logsToWalk(dir, options)
     const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
-    return new RepairThreads(logs, threads - 1, chunkBytes)
+    return new ChecksumThreads(logs, threads - 1, chunkBytes)
   }
 
   #ahead(path: string, size: number): VerifiedHeaders | undefined {
@@ -99,13 +99,16 @@ export class RepairThreads {
 }
 
 /** Whether a partition has so many bytes to check that it gets threads of its own. */
-export function needsThreads(dir: string, options: Omit<RepairThreadsOptions, 'threads'>): boolean {
+export function needsThreads(
+  dir: string,
+  options: Omit<ChecksumThreadsOptions, 'threads'>,
+): boolean {
   return areLarge(logsToWalk(dir, options), options)
 }
 
 function areLarge(
   logs: readonly PlannedLog[],
-  { threadsFromBytes = THREADS_FROM_BYTES.plain }: Pick<RepairThreadsOptions, 'threadsFromBytes'>,
+  { threadsFromBytes = THREADS_FROM_BYTES.plain }: Pick<ChecksumThreadsOptions, 'threadsFromBytes'>,
 ): boolean {
   return logs.reduce((sum, { size }) => sum + size, 0) >= threadsFromBytes
 }
@@ -116,7 +119,7 @@ function areLarge(
  */
 function logsToWalk(
   dir: string,
-  options: Omit<RepairThreadsOptions, 'threads'>,
+  options: Omit<ChecksumThreadsOptions, 'threads'>,
 ): readonly PlannedLog[] {
   const names = new Set(options.fs.list(dir))
   for (const name of names) {

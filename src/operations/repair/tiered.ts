@@ -10,16 +10,16 @@ import {
   tieringOf,
 } from '../../internal-topics/placement/tiering.ts'
 import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import {
   type ConfigProperties,
   type FileSystem,
-  readRootState,
+  readLogDirState,
   segmentBases,
 } from '../../storage/index.ts'
 
-const ENABLE = 'remote.storage.enable'
+const REMOTE_STORAGE_ENABLE = 'remote.storage.enable'
 
 interface Options {
   readonly fs: FileSystem
@@ -33,15 +33,15 @@ interface Options {
  */
 export function targetTiering(target: RepairTarget, options: Options): Tiering | undefined {
   const { fs } = options
-  const found = tieringOf(target.node ?? nodeAround(fs, target.dir), target.dir)
+  const found = tieringOf(target.node ?? nodeLayoutOf(fs, target.dir), target.dir)
   if (found !== undefined || !isDeclaredTiered(options)) return unlessDenied(found, options)
   const [firstBase = 0n] = segmentBases(fs, target.dir)
-  return tieringAt(readRootState(fs, target.dir)?.logStartOffset, firstBase, true)
+  return tieringAt(readLogDirState(fs, target.dir)?.logStartOffset, firstBase, true)
 }
 
 /** Whether the log may start below its first segment, so that it has to be opened as a tiered one. */
 export function opensAsTiered({ dir, node }: RepairTarget, { fs, config }: Options): boolean {
-  return hasRemoteOffsets({ fs, dir, node: node ?? nodeAround(fs, dir) }, config)
+  return hasRemoteOffsets({ fs, dir, node: node ?? nodeLayoutOf(fs, dir) }, config)
 }
 
 /**
@@ -53,11 +53,11 @@ export function refuseTiered(target: RepairTarget, options: Options, why: string
   if (tiering === undefined) return
   const isGuess = !tiering.isCertain
   throw new InvalidArgumentError(
-    `${target.shown} ${isGuess ? 'seems to have' : 'has'} tiered storage, so nothing was changed: ${why}`,
+    `${target.displayPath} ${isGuess ? 'seems to have' : 'has'} tiered storage, so nothing was changed: ${why}`,
     {
-      file: target.shown,
+      file: target.displayPath,
       hint: isGuess
-        ? `its log starts below its first segment; if the topic is not tiered, give --config ${ENABLE}=false`
+        ? `its log starts below its first segment; if the topic is not tiered, give --config ${REMOTE_STORAGE_ENABLE}=false`
         : "leave this to the broker, which knows what is in remote storage: the topic's retention configs delete records, and local.retention.ms frees only the disk",
     },
   )
@@ -73,6 +73,6 @@ function isDeclaredTiered({ config }: Options): boolean {
 
 /** Drops a mere guess that the partition is tiered if the configs say that it is not. */
 function unlessDenied(tiering: Tiering | undefined, { config }: Options): Tiering | undefined {
-  const isDenied = config[ENABLE]?.trim().toLowerCase() === 'false'
+  const isDenied = config[REMOTE_STORAGE_ENABLE]?.trim().toLowerCase() === 'false'
   return isDenied && tiering?.isCertain === false ? undefined : tiering
 }

@@ -6,13 +6,13 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile, isSameFile } from '../../base/platform/file-identity.ts'
 import { repairCommand } from '../../sources/hints.ts'
-import { needLog, type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
+import { requireLog, type PartitionPath, toDisplayText } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { hasMounts, topicIdIn } from '../../storage/index.ts'
 import {
   type FollowerAndLeader,
-  hasDiverged,
+  hasDivergedFromLeader,
   type LeaderMatch,
   matchLeader,
 } from '../diff/leader-match.ts'
@@ -28,23 +28,26 @@ import { truncatePartition } from './truncate.ts'
  * @param source the paths of `--to-match`, already limited to the follower's topic and partition if
  * its directory name gives them
  */
-export function findLeader(follower: PartitionPath, source: Source): PartitionPath {
+export function findLeaderCopy(follower: PartitionPath, source: Source): PartitionPath {
   const [named] = source.named
-  const where = source.shown(source.paths.join(', '))
+  const where = source.toDisplayText(source.paths.join(', '))
   const hint = "name the leader's directory of this partition"
   if (named?.kind === 'file')
     throw new InvalidArgumentError(`${where} is a file, and no partition`, { file: where, hint })
   const [leader, second] =
-    named?.kind === 'partition' ? [needLog(named)] : copiesIn(source, follower)
+    named?.kind === 'partition' ? [requireLog(named)] : copiesIn(source, follower)
   if (leader === undefined || second !== undefined) {
     throw new InvalidArgumentError(
-      `nothing tells which partition of ${where} is the leader of ${follower.shown}`,
+      `nothing tells which partition of ${where} is the leader of ${follower.displayPath}`,
       { file: where, hint },
     )
   }
   if (!isSameFile(findFile(leader.dir), findFile(follower.dir))) return leader
   const is = source.clusters.length > 0 ? `the best replica in ${where}` : 'named as its own leader'
-  throw new InvalidArgumentError(`${follower.shown} is ${is}`, { file: follower.shown, hint })
+  throw new InvalidArgumentError(`${follower.displayPath} is ${is}`, {
+    file: follower.displayPath,
+    hint,
+  })
 }
 
 /**
@@ -69,25 +72,30 @@ function copiesIn(source: Source, { fs, dir }: PartitionPath): readonly Partitio
  */
 export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOptions): RepairResult {
   const { follower, leader } = replicas
-  const planned = fingerprint(options.fs, follower.dir)
+  const fingerprintBefore = fingerprint(options.fs, follower.dir)
   const match = matchLeader(replicas)
   const { offset, latestEpochs } = match
-  const shown = shownOn(leader.fs, leader.shown)
-  if (offset !== undefined && !hasDiverged(match) && !options.acceptLoss) {
+  const leaderPath = toDisplayText(leader.fs, leader.displayPath)
+  if (offset !== undefined && !hasDivergedFromLeader(match) && !options.acceptLoss) {
     const known = latestEpochs.leader < 0 ? 'none' : `only epoch ${latestEpochs.leader}`
     const why =
       latestEpochs.follower > latestEpochs.leader
-        ? `it has reached leader epoch ${latestEpochs.follower}, and ${shown} knows ${known}, so that is not its leader`
-        : `${shown} has no later leader epoch, and is only behind it`
+        ? `it has reached leader epoch ${latestEpochs.follower}, and ${leaderPath} knows ${known}, so that is not its leader`
+        : `${leaderPath} has no later leader epoch, and is only behind it`
     const swapped = hasMounts(leader.fs)
       ? ''
-      : `if the two are swapped, try "${repairCommand('truncate', shown, '--to-match', follower.shown, '--dry-run')}"; `
-    throw new InvalidArgumentError(`${follower.shown} was not truncated, because ${why}`, {
-      file: follower.shown,
+      : `if the two are swapped, try "${repairCommand('truncate', leaderPath, '--to-match', follower.displayPath, '--dry-run')}"; `
+    throw new InvalidArgumentError(`${follower.displayPath} was not truncated, because ${why}`, {
+      file: follower.displayPath,
       hint: `${swapped}--accept-loss removes the newer records from offset ${offset} on`,
     })
   }
-  const goal = { kind: 'to-match', offset, notes: notesOn(match, shown), planned } as const
+  const goal = {
+    kind: 'to-match',
+    offset,
+    notes: notesOn(match, leaderPath),
+    fingerprintBefore,
+  } as const
   return truncatePartition(follower, goal, options)
 }
 

@@ -12,17 +12,17 @@ import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.t
 import {
   checkpointedName,
   type ConfigProperties,
-  dataRootOf,
+  logDirOf,
   endBelow,
   type EpochEntry,
   type FileSystem,
   identifyBatch,
-  isCheckpointedFolder,
+  isCheckpointedDir,
   knownEpochs,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   type Permitted,
-  readRootState,
+  readLogDirState,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   updateCheckpoint,
 } from '../../storage/index.ts'
@@ -32,7 +32,7 @@ import { withWriter } from './writer-pass.ts'
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { removeLaterSnapshots } from './metadata-snapshots.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 
 /** The point at which a log is to be truncated. */
 export type TruncateGoal =
@@ -53,7 +53,7 @@ export type TruncateGoal =
        * The fingerprint of the partition (the names, sizes and times of its files) before the
        * comparison. The truncation is refused if it has changed since.
        */
-      readonly planned: string
+      readonly fingerprintBefore: string
     }
   /** `--before-offset`: the records below this offset are deleted, and the log starts there. */
   | { readonly kind: 'before-offset'; readonly offset: bigint }
@@ -79,27 +79,29 @@ export function truncatePartition(
   // The epochs are read first, because opening the log drops the epoch of a leader that wrote
   // nothing.
   const epochs = knownEpochs(options.fs, target.dir)
-  const named = goal.kind === 'to-epoch' ? undefined : goal.offset
+  const requestedOffset = goal.kind === 'to-epoch' ? undefined : goal.offset
   const truncate = ({ fs, permit }: Permitted): RepairOutcome => {
     const movesStart = goal.kind === 'before-offset'
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
     return withWriter({ fs, permit }, target, { ...options, config }, (writer) => {
       const { log } = writer
       const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
-      const highWatermark = readRootState(fs, log.dir)?.highWatermark
+      const highWatermark = readLogDirState(fs, log.dir)?.highWatermark
       // The KRaft snapshots of a metadata log go first, because a crash must not leave one beyond
       // the log end.
-      const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
+      const removedSnapshots = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
         goal.kind === 'to-epoch'
           ? epoch > goal.epoch
-          : !movesStart && offset > (named ?? MAX_INT64),
+          : !movesStart && offset > (requestedOffset ?? MAX_INT64),
       )
       const offset =
-        goal.kind === 'to-epoch' ? endOfEpoch(log, epochs, goal.epoch) : (named ?? logEndOffset)
+        goal.kind === 'to-epoch'
+          ? endOfEpoch(log, epochs, goal.epoch)
+          : (requestedOffset ?? logEndOffset)
       if (!movesStart) writer.offsets.beforeTruncation(offset)
       const notes = movesStart
-        ? moveStart(fs, log, target, offset, writer.root)
-        : cutEnd(log, target, offset, tiering, idleNotes(goal, logEndOffset))
+        ? moveStart(fs, log, target, offset, writer.logDir)
+        : truncateEnd(log, target, offset, tiering, nothingToTruncateNotes(goal, logEndOffset))
       // If the user asked to keep an epoch without records, which opening the log has dropped, it
       // is put back.
       const last = epochs.at(-1)
@@ -111,17 +113,20 @@ export function truncatePartition(
         log.assignEpochStartOffset(last.epoch, logEndOffset)
       }
       if (goal.kind === 'to-match')
-        notes.unshift(...goal.notes.map((message) => ({ file: target.shown, message })))
-      notes.push(...removed)
+        notes.unshift(...goal.notes.map((message) => ({ file: target.displayPath, message })))
+      notes.push(...removedSnapshots)
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
-      if (writer.root !== undefined)
-        adjustCheckpoints(fs, writer.root, log, { isTiered: tiering !== undefined, highWatermark })
+      if (writer.logDir !== undefined)
+        adjustCheckpoints(fs, writer.logDir, log, {
+          isTiered: tiering !== undefined,
+          highWatermark,
+        })
       writer.offsets.lowerCleanerOffset()
       // The next two values show which losses the user has asked for, so that they need no further
       // consent.
-      const firstRemoved = named ?? endOfNamed(log, logEndOffset)
-      const isWanted = !movesStart && isBelow(named, log, logEndOffset)
+      const firstRemoved = requestedOffset ?? firstRemovedByEpoch(log, logEndOffset)
+      const isWanted = !movesStart && coversRecoveryLoss(requestedOffset, log, logEndOffset)
       return {
         logStartOffset: log.logStartOffset,
         logStartOffsetBefore,
@@ -130,7 +135,7 @@ export function truncatePartition(
         isWanted,
         names: ({ from, to }) => (movesStart ? to <= offset : from >= firstRemoved),
         isNeedless:
-          removed.length === 0 &&
+          removedSnapshots.length === 0 &&
           log.logStartOffset === logStartOffsetBefore &&
           log.logEndOffset === logEndOffset,
       }
@@ -140,12 +145,14 @@ export function truncatePartition(
   return runRepair(
     target,
     options,
-    goal.kind === 'to-match' ? { ...work, planned: goal.planned, isOfFollower: true } : work,
+    goal.kind === 'to-match'
+      ? { ...work, fingerprintBefore: goal.fingerprintBefore, isOfFollower: true }
+      : work,
   )
 }
 
 /** Returns the messages for the result if the log already ends at or before the goal. */
-function idleNotes(goal: TruncateGoal, endOffset: bigint): readonly string[] {
+function nothingToTruncateNotes(goal: TruncateGoal, endOffset: bigint): readonly string[] {
   if (goal.kind === 'to-match') return []
   const note = nothingToTruncate(endOffset)
   if (goal.kind !== 'to-epoch') return [note]
@@ -163,7 +170,7 @@ function nothingToTruncate(endOffset: bigint): string {
  * after recovery. If the log ends within the epoch, no offset was asked for and the result is the
  * largest int64, because the epoch may have continued in lost records.
  */
-function endOfNamed(log: Log, recoveredEnd: bigint): bigint {
+function firstRemovedByEpoch(log: Log, recoveredEnd: bigint): bigint {
   return log.logEndOffset < recoveredEnd ? log.logEndOffset : MAX_INT64
 }
 
@@ -171,10 +178,16 @@ function endOfNamed(log: Log, recoveredEnd: bigint): bigint {
  * Whether the truncation would also have removed everything that recovery removed when the log was
  * opened. `requestedOffset` is undefined for `--to-epoch`.
  */
-function isBelow(named: bigint | undefined, log: Log, recoveredEnd: bigint): boolean {
+function coversRecoveryLoss(
+  requestedOffset: bigint | undefined,
+  log: Log,
+  recoveredEnd: bigint,
+): boolean {
   // An epoch may extend beyond the damage, unless a later one begins before it, in which case the
   // truncation has shortened the log.
-  return named === undefined ? log.logEndOffset < recoveredEnd : named <= recoveredEnd
+  return requestedOffset === undefined
+    ? log.logEndOffset < recoveredEnd
+    : requestedOffset <= recoveredEnd
 }
 
 /**
@@ -182,7 +195,7 @@ function isBelow(named: bigint | undefined, log: Log, recoveredEnd: bigint): boo
  * elsewhere. Throws OffsetOutOfRangeError if the offset is in remote storage.
  * @param ifIdle the messages to return if the log already ends at or before the offset
  */
-export function cutEnd(
+export function truncateEnd(
   log: Log,
   target: RepairTarget,
   offset: bigint,
@@ -194,7 +207,7 @@ export function cutEnd(
     throw new OffsetOutOfRangeError(
       `the log was not truncated to offset ${offset}, because it has tiered storage, and only the offsets from ${tiering.localLogStartOffset} on are on this disk`,
       {
-        file: target.shown,
+        file: target.displayPath,
         offset,
         hint: `--to-offset ${tiering.localLogStartOffset} removes all local records`,
       },
@@ -202,7 +215,7 @@ export function cutEnd(
   }
   if (offset >= end) {
     log.truncateTo(offset)
-    return ifIdle.map((message) => ({ file: target.shown, message }))
+    return ifIdle.map((message) => ({ file: target.displayPath, message }))
   }
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
   const next = segment?.translateOffsetAsKafka(offset)
@@ -217,19 +230,19 @@ export function cutEnd(
   // The log is truncated at the end of a batch, because after a kill a producer snapshot at an
   // offset that no batch reaches would look like a lost log end.
   log.truncateTo(batchEnd)
-  const kept = log.segments.at(-1)?.readNextOffset() ?? offset
-  if (kept >= offset) return []
+  const actualEnd = log.segments.at(-1)?.readNextOffset() ?? offset
+  if (actualEnd >= offset) return []
   // Kafka's truncateTo would report the requested offset as the log end, until the next start finds
   // the real one. The second call sets the real end at once.
-  log.truncateTo(kept)
+  log.truncateTo(actualEnd)
   const why =
     next !== undefined && next.baseOffset < offset
       ? `the batch that contains offset ${offset} is removed as a whole`
       : `compaction or an erasure has left no record between there and ${offset}`
   return [
     {
-      file: target.shown,
-      message: `the log ends at ${kept}, because ${why}`,
+      file: target.displayPath,
+      message: `the log ends at ${actualEnd}, because ${why}`,
     },
   ]
 }
@@ -241,7 +254,7 @@ export function cutEnd(
  */
 function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
   const { fs, dir, segments } = log
-  if (start <= (segments[0]?.baseOffset ?? 0n) || dataRootOf(fs, dir) !== undefined) return false
+  if (start <= (segments[0]?.baseOffset ?? 0n) || logDirOf(fs, dir) !== undefined) return false
   const batch = identifyBatch(log, start - 1n)
   return batch !== undefined && batch.lastOffset >= offset
 }
@@ -250,7 +263,7 @@ function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
  * Returns a finding that says what the truncation of a tiered log means for its remote segments.
  */
 function remoteConsequences(
-  { shown: file }: RepairTarget,
+  { displayPath: file }: RepairTarget,
   { logStartOffset, logEndOffset }: Log,
   before: Tiering,
   endBefore: bigint,
@@ -300,14 +313,16 @@ function moveStart(
   log: Log,
   target: RepairTarget,
   offset: bigint,
-  root: string | undefined,
+  logDir: string | undefined,
 ): RepairFinding[] {
-  const replicated = root === undefined ? undefined : readRootState(fs, log.dir)?.highWatermark
+  const replicated = logDir === undefined ? undefined : readLogDirState(fs, log.dir)?.highWatermark
   log.updateHighWatermark(replicated ?? log.logEndOffset)
-  const isMetadata = basename(log.dir) === METADATA_FOLDER
-  if (root !== undefined && !isMetadata) {
+  const isMetadata = basename(log.dir) === METADATA_DIR_NAME
+  if (logDir !== undefined && !isMetadata) {
     if (log.deleteRecords(offset)) return []
-    return [{ file: target.shown, message: `the log already starts at ${log.logStartOffset}` }]
+    return [
+      { file: target.displayPath, message: `the log already starts at ${log.logStartOffset}` },
+    ]
   }
   if (offset > log.logEndOffset) log.deleteRecords(offset) // which refuses it
   // Outside a log directory, and for the metadata log, a log start inside a segment is not stored
@@ -319,7 +334,7 @@ function moveStart(
   if (log.logStartOffset >= offset) return []
   return [
     {
-      file: target.shown,
+      file: target.displayPath,
       message: `the log starts at ${log.logStartOffset}, in the segment that contains offset ${offset}, because ${isMetadata ? 'the metadata log cannot' : 'only a log directory and deleteRecords of openLog can'} record a later start offset`,
     },
   ]
@@ -332,22 +347,22 @@ function moveStart(
  */
 function adjustCheckpoints(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   log: Log,
   {
     isTiered,
     highWatermark,
   }: { readonly isTiered: boolean; readonly highWatermark: bigint | undefined },
 ): void {
-  if (!isCheckpointedFolder(basename(log.dir))) return
+  if (!isCheckpointedDir(basename(log.dir))) return
   const name = checkpointedName(basename(log.dir))
   const first = log.segments.at(0)?.baseOffset ?? 0n
   // As in a broker, a log has an entry only if it is tiered or starts above the base offset of its
   // first segment. An old entry above the log end would make a broker delete the log.
-  updateCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name, () =>
+  updateCheckpoint(fs, join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME), name, () =>
     isTiered || log.logStartOffset > first ? log.logStartOffset : undefined,
   )
-  updateCheckpoint(fs, join(root, REPLICATION_OFFSET_CHECKPOINT_NAME), name, () =>
+  updateCheckpoint(fs, join(logDir, REPLICATION_OFFSET_CHECKPOINT_NAME), name, () =>
     highWatermark !== undefined && highWatermark > log.logEndOffset
       ? log.logEndOffset
       : highWatermark,

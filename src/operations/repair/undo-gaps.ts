@@ -20,7 +20,7 @@ import { endOfBatches } from './end-of-batches.ts'
  */
 export function undoGaps(
   fs: FileSystem,
-  { dir, shown, backupDir }: RepairTarget & { readonly backupDir: string },
+  { dir, displayPath, backupDir }: RepairTarget & { readonly backupDir: string },
   { files, following }: BackupManifest,
   logStartOffset = 0n,
 ): Pick<RepairResult, 'findings' | 'isStillDamaged'> {
@@ -29,24 +29,26 @@ export function undoGaps(
     .filter(({ file, sizeBefore }) => file.endsWith(LOG_SUFFIX) && sizeBefore !== null)
     .map(({ file, kept }) => ({ base: offsetOfFileName(file) ?? 0n, kept }))
     .filter(({ base }) => base < firstBase)
-  const followers = following?.flatMap((name) => offsetOfFileName(name) ?? [])
+  const followingBases = following?.flatMap((name) => offsetOfFileName(name) ?? [])
   const findings = returning.flatMap(({ base, kept }, i) => {
     const to = returning[i + 1]?.base ?? firstBase
     const end =
-      followers !== undefined || kept === null
-        ? followers?.find((each) => each > base)
+      followingBases !== undefined || kept === null
+        ? followingBases?.find((each) => each > base)
         : endOfBatches(fs, join(backupDir, kept))
     const from = highest(logStartOffset, end ?? to)
     if (from >= to) return []
     // A backup of an earlier release does not list the segments that followed, so this gap may have
     // been there before.
     const cause =
-      followers === undefined ? 'if a later command deleted them,' : 'a later command deleted them;'
+      followingBases === undefined
+        ? 'if a later command deleted them,'
+        : 'a later command deleted them;'
     const message = `${offsetsAre(from, to - 1n, 'missing')} after the restored segments: ${cause} restore its backup too, or run it again`
-    return { file: shown, message }
+    return { file: displayPath, message }
   })
   return {
     findings,
-    ...(findings.length > 0 && followers !== undefined && { isStillDamaged: true }),
+    ...(findings.length > 0 && followingBases !== undefined && { isStillDamaged: true }),
   }
 }

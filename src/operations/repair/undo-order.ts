@@ -11,7 +11,7 @@ import {
   parseFileName,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
-import { type Backup, isUnfinished } from '../../sources/locate/backup-manifests.ts'
+import { type Backup, isBackupUnfinished } from '../../sources/locate/backup-manifests.ts'
 import { writtenSince } from './written-since.ts'
 
 /**
@@ -22,15 +22,15 @@ import { writtenSince } from './written-since.ts'
 export function findFirstToUndo(
   fs: FileSystem,
   dir: string,
-  own: Backup,
+  backup: Backup,
   { later, isIncomplete }: { readonly later: readonly Backup[]; readonly isIncomplete: boolean },
 ): Backup | undefined {
   const canRestore = ({ backupDir, manifest }: Backup): boolean =>
     writtenSince(fs, { dir, backupDir }, manifest) === undefined
   const first = later.find(canRestore)
-  if (first === undefined || !canRestore(own)) return first
+  if (first === undefined || !canRestore(backup)) return first
   const isInTheWay = (each: Backup): boolean =>
-    !mayFollow(fs, own, each.manifest) && (isIncomplete || buildsOn(fs, each, own.manifest))
+    !mayFollow(fs, backup, each.manifest) && (isIncomplete || buildsOn(fs, each, backup.manifest))
   return later.some(isInTheWay) ? first : undefined
 }
 
@@ -40,10 +40,10 @@ export function findFirstToUndo(
  */
 export function expectingEndOf(
   fs: FileSystem,
-  own: BackupManifest,
+  backup: BackupManifest,
   later: readonly Backup[],
 ): Backup[] {
-  return later.filter((each) => expectsEnd(each.manifest, own) && !buildsOn(fs, each, own))
+  return later.filter((each) => expectsEnd(each.manifest, backup) && !buildsOn(fs, each, backup))
 }
 
 function expectsEnd({ after }: BackupManifest, { files }: BackupManifest): boolean {
@@ -60,7 +60,7 @@ function buildsOn(fs: FileSystem, later: Backup, earlier: BackupManifest): boole
   if (expectsEnd(manifest, earlier)) {
     const isSameEnd =
       manifest.after !== undefined && isDeepStrictEqual(manifest.after, earlier.after)
-    if (!isSameEnd || isUnfinished(fs, backupDir)) return true
+    if (!isSameEnd || isBackupUnfinished(fs, backupDir)) return true
     // The leader epochs are no conflict if the earlier repair removed the last ones, and the later
     // repair only the first.
     if (movesOnlyStart(manifest) && [manifest, earlier].every(keptEpochsOf))
@@ -96,7 +96,7 @@ function mayFollow(
 ): boolean {
   if (later.command !== manifest.command) return false
   // The later command has repeated one that was interrupted.
-  if (isUnfinished(fs, backupDir)) return true
+  if (isBackupUnfinished(fs, backupDir)) return true
   // Scripts may undo the retention passes of a partition outside a log directory in any order. The
   // gap that this leaves closes when the later backup is restored.
   return [manifest, later].every(

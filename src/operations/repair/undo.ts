@@ -15,7 +15,7 @@ import {
   CLEANED_SUFFIX,
   compareBackups,
   copyWithHoles,
-  dataRootOf,
+  logDirOf,
   diskFileSystem,
   ensureNoBroker,
   ensureRoomToUnshare,
@@ -34,7 +34,7 @@ import {
   removeBackupPointer,
   readStoredStart,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  RootSession,
+  LogDirSession,
   unshare,
   updateCheckpoint,
 } from '../../storage/index.ts'
@@ -43,15 +43,15 @@ import { logPlace } from '../../sources/locate/log-place.ts'
 import {
   type Backup,
   backupsIn,
-  shownBackup,
-  isUnfinished,
-  readManifest,
+  backupDisplayPath,
+  isBackupUnfinished,
+  readBackupManifest,
   RESTORED_NAME,
 } from '../../sources/locate/backup-manifests.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
-import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
-import { settleRenames } from './interrupted.ts'
-import { hidesRecords, keepingOwnStart, withoutLaterStart } from './log-start.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
+import { refuseLinkOutOfLogDir } from '../../sources/locate/links.ts'
+import { revertRenames } from './interrupted.ts'
+import { hidesRecords, preservingLogStart, withoutLaterStart } from './log-start.ts'
 import {
   type ChangedFile,
   changedFile,
@@ -74,7 +74,7 @@ const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT']
  * A file of the partition, and the parts of it that the backup has saved. `sizeBefore` is null if
  * the repair created the file.
  */
-interface KeptFile {
+interface BackedUpFile {
   readonly name: string
   readonly sizeBefore: number | null
   /**
@@ -91,22 +91,22 @@ interface KeptFile {
  * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError
  * if the partition was written to since, or a later repair must be undone first.
  */
-export function restoreBackup(typed: string, options: RepairOptions): RepairResult {
-  const path = inStoredCase(typed)
+export function restoreBackup(givenPath: string, options: RepairOptions): RepairResult {
+  const path = inStoredCase(givenPath)
   const { fs, dryRun } = options
   const backupDir = resolve(path)
-  const stored = readManifest(fs, path)
+  const stored = readBackupManifest(fs, path)
   const dir = partitionOf(fs, backupDir, stored)
-  const shown = dir === dirname(backupDir) ? dirname(path) : dir
-  const target = { dir, shown }
-  if (options.followLinks !== true) refuseLinkOutOfRoot(fs, target)
+  const displayPath = dir === dirname(backupDir) ? dirname(path) : dir
+  const target = { dir, displayPath }
+  if (options.followLinks !== true) refuseLinkOutOfLogDir(fs, target)
   const usable = withoutSpoiledIndexes(fs, dir, { backupDir, manifest: stored })
   for (const { pieces } of filesOf(usable.manifest, backupDir))
     for (const piece of pieces) checkPiece(fs, backupDir, piece)
-  const root = dataRootOf(fs, dir)
+  const logDir = logDirOf(fs, dir)
   const { brokerIsStopped, lockProbe } = options
-  if (root !== undefined) {
-    ensureNoBroker(fs, root, {
+  if (logDir !== undefined) {
+    ensureNoBroker(fs, logDir, {
       brokerIsStopped,
       ...(lockProbe !== undefined && { probe: lockProbe }),
     })
@@ -114,15 +114,15 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
   const before = offsetsOf(fs, dir)
   const manifest = withoutLaterStart(usable.manifest, before)
   const files = filesOf(manifest, backupDir)
-  const wasInterrupted = isUnfinished(fs, backupDir)
+  const wasInterrupted = isBackupUnfinished(fs, backupDir)
   const overlay = new OverlayFileSystem(fs)
-  restoreCheckpoints(overlay, dir, root, manifest, wasInterrupted)
+  restoreCheckpoints(overlay, dir, logDir, manifest, wasInterrupted)
   const filesChanged = [
     ...overlay.changes().map((change) => changedFile(target, change)),
     ...files.map((file) => changeOf(fs, target, file)),
   ]
   const gaps = undoGaps(fs, { ...target, backupDir }, manifest, readStoredStart(overlay, dir))
-  const planned = foretold(fs, dir, { backupDir, files, root: overlay })
+  const planned = predictState(fs, dir, { backupDir, files, checkpointFs: overlay })
   const isHidden = hidesRecords(fs, dir, manifest, planned.logStartOffset)
   refuseOutOfOrder(fs, target, { path, manifest }, isHidden || gaps.findings.length > 0)
   refuseIfWritten(fs, { dir, backupDir }, manifest)
@@ -136,23 +136,23 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
         fs,
         partlyKept.map(({ name }) => join(dir, name)),
       )
-      inRoot(fs, root, options, () => {
-        if (wasInterrupted) settleRenames(fs, dir, manifest)
+      withLogDirLocked(fs, logDir, options, () => {
+        if (wasInterrupted) revertRenames(fs, dir, manifest)
         else markIfWritable(fs, backupDir)
         // Files are put back as hard links only if the backup will be removed, because a backup
         // that stays must not share its files with the log.
-        const mayLink = !isHidden && isUnfinished(fs, backupDir)
-        keepingOwnStart(fs, dir, () => {
+        const mayLink = !isHidden && isBackupUnfinished(fs, backupDir)
+        preservingLogStart(fs, dir, () => {
           for (const file of files)
             if (!mayLink || !linkBack(fs, dir, backupDir, file))
               restoreFile(fs, dir, backupDir, file)
           fs.syncDirectory(dir)
         })
-        restoreCheckpoints(fs, dir, root, manifest, wasInterrupted)
+        restoreCheckpoints(fs, dir, logDir, manifest, wasInterrupted)
       })
       const own = { backupDir, manifest }
       for (const later of expectingEndOf(fs, manifest, laterBackups(fs, dir, own)))
-        updateLaterBackup(fs, dir, { own, later })
+        updateLaterBackup(fs, dir, { restoredBackup: own, later })
       if (isHidden) markRestored(fs, backupDir)
       else {
         removeBackup(fs, backupDir, stored)
@@ -171,7 +171,7 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     fs.syncDirectory(dirname(dir))
   }
   return {
-    partition: shown,
+    partition: displayPath,
     logStartOffset: after.logStartOffset,
     logEndOffsetBefore: before.logEndOffset,
     logEndOffset: after.logEndOffset,
@@ -181,32 +181,32 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     backup: null,
     ...gaps,
     findings: [
-      ...(wasInterrupted ? [interruptionNote(shown, manifest)] : []),
-      ...(usable.lacksIndexes ? [reindexNote(shown)] : []),
+      ...(wasInterrupted ? [interruptionNote(displayPath, manifest)] : []),
+      ...(usable.lacksIndexes ? [reindexNote(displayPath)] : []),
       ...gaps.findings,
-      ...(isHidden ? [hiddenNote(shown, path, planned.logStartOffset)] : []),
+      ...(isHidden ? [hiddenNote(displayPath, path, planned.logStartOffset)] : []),
     ],
     ...(dryRun && { dryRun: true }),
   }
 }
 
-function interruptionNote(shown: string, { command }: BackupManifest): RepairFinding {
+function interruptionNote(displayPath: string, { command }: BackupManifest): RepairFinding {
   return {
-    file: shown,
-    message: `"${command}" or its undoing was interrupted, so a broker may recover the log when it starts; "kafkats recover ${shellQuoted(shown)} --dry-run" shows what that would do`,
+    file: displayPath,
+    message: `"${command}" or its undoing was interrupted, so a broker may recover the log when it starts; "kafkats recover ${shellQuoted(displayPath)} --dry-run" shows what that would do`,
   }
 }
 
-function reindexNote(shown: string): RepairFinding {
+function reindexNote(displayPath: string): RepairFinding {
   return {
-    file: shown,
-    message: `indexes have changed in the backup, and are left out; a broker rebuilds them when it starts, and so does "kafkats reindex ${shellQuoted(shown)}"`,
+    file: displayPath,
+    message: `indexes have changed in the backup, and are left out; a broker rebuilds them when it starts, and so does "kafkats reindex ${shellQuoted(displayPath)}"`,
   }
 }
 
-function hiddenNote(shown: string, path: string, logStartOffset: bigint): RepairFinding {
+function hiddenNote(displayPath: string, path: string, logStartOffset: bigint): RepairFinding {
   return {
-    file: shown,
+    file: displayPath,
     message: `the log start offset has since risen to ${logStartOffset}, so restored records below it cannot be read, and the backup stays in ${path}`,
   }
 }
@@ -234,7 +234,7 @@ function offsetsOf(fs: FileSystem, dir: string): PartitionState {
   if (logsIn(fs, dir).length === 0) {
     return { logStartOffset: start ?? 0n, logEndOffset: start ?? 0n, segments: 0 }
   }
-  const reader = new RecordReader(logPlace({ fs, dir }), { logStartOffset: start })
+  const reader = new ListingReader(logPlace({ fs, dir }), { logStartOffset: start })
   const { logStartOffset, logEndOffset } = reader
   return { logStartOffset, logEndOffset, segments: logsIn(fs, dir).length }
 }
@@ -248,14 +248,18 @@ function logsIn(fs: FileSystem, dir: string): string[] {
  * restored.
  * @param checkpointFs has the checkpoints of the log directory as they will be
  */
-function foretold(
+function predictState(
   fs: FileSystem,
   dir: string,
   {
     backupDir,
     files,
-    root,
-  }: { readonly backupDir: string; readonly files: readonly KeptFile[]; readonly root: FileSystem },
+    checkpointFs,
+  }: {
+    readonly backupDir: string
+    readonly files: readonly BackedUpFile[]
+    readonly checkpointFs: FileSystem
+  },
 ): PartitionState {
   const before = offsetsOf(fs, dir)
   const gone = new Set(files.flatMap(({ name, sizeBefore }) => (sizeBefore === null ? name : [])))
@@ -266,7 +270,7 @@ function foretold(
     .filter((name) => !gone.has(name))
     .sort()
   const [first = 0n] = logs.flatMap((name) => offsetOfFileName(name) ?? [])
-  const start = readStoredStart(root, dir) ?? 0n
+  const start = readStoredStart(checkpointFs, dir) ?? 0n
   const kept = files.find(({ name }) => name === logs.at(-1))?.pieces.at(-1)?.kept ?? null
   const end = kept === null ? undefined : endOfBatches(fs, join(backupDir, kept))
   return {
@@ -300,7 +304,7 @@ function partitionOf(fs: FileSystem, backupDir: string, { partition }: BackupMan
   })
 }
 
-function filesOf({ files }: BackupManifest, backupDir: string): KeptFile[] {
+function filesOf({ files }: BackupManifest, backupDir: string): BackedUpFile[] {
   const byName = new Map<string, BackupEntry[]>()
   for (const entry of files) byName.set(entry.file, [...(byName.get(entry.file) ?? []), entry])
   return [...byName].map(([name, entries]) => {
@@ -371,7 +375,7 @@ function laterBackups(fs: FileSystem, dir: string, { backupDir, manifest }: Back
  */
 function refuseOutOfOrder(
   fs: FileSystem,
-  { dir, shown }: RepairTarget,
+  { dir, displayPath }: RepairTarget,
   { path, manifest }: { readonly path: string; readonly manifest: BackupManifest },
   isIncomplete: boolean,
 ): void {
@@ -379,9 +383,9 @@ function refuseOutOfOrder(
   const later = laterBackups(fs, dir, { backupDir, manifest })
   const first = findFirstToUndo(fs, dir, { backupDir, manifest }, { later, isIncomplete })
   if (first === undefined) return
-  const next = shownBackup({ dir, shown }, first.backupDir)
+  const next = backupDisplayPath({ dir, displayPath }, first.backupDir)
   throw new RestoreRefusedError(
-    `${shown} was written to after ${manifest.time}, so the backup cannot be restored until the later "${first.manifest.command}" is undone`,
+    `${displayPath} was written to after ${manifest.time}, so the backup cannot be restored until the later "${first.manifest.command}" is undone`,
     {
       file: path,
       hint: `nothing was changed; run "kafkats restore ${shellQuoted(next)}", and then this command again`,
@@ -391,8 +395,8 @@ function refuseOutOfOrder(
 
 function changeOf(
   fs: FileSystem,
-  { dir, shown }: RepairTarget,
-  { name, sizeBefore, pieces }: KeptFile,
+  { dir, displayPath }: RepairTarget,
+  { name, sizeBefore, pieces }: BackedUpFile,
 ): ChangedFile {
   const size = fs.stat(join(dir, name))?.size ?? null
   const from = pieces[0]?.from ?? 0
@@ -406,7 +410,7 @@ function changeOf(
           : from === sizeBefore
             ? 'cut'
             : 'rewritten'
-  return { file: join(shown, name), change, sizeBefore: size, sizeAfter: sizeBefore }
+  return { file: join(displayPath, name), change, sizeBefore: size, sizeAfter: sizeBefore }
 }
 
 /**
@@ -417,7 +421,7 @@ function linkBack(
   fs: FileSystem,
   dir: string,
   backupDir: string,
-  { name, pieces }: KeptFile,
+  { name, pieces }: BackedUpFile,
 ): boolean {
   const kept = join(backupDir, name)
   const { baseOffset, suffix } = parseFileName(name) ?? {}
@@ -443,7 +447,7 @@ function linkBack(
   return true
 }
 
-function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptFile): void {
+function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: BackedUpFile): void {
   const path = join(dir, file.name)
   if (file.sizeBefore === null) {
     fs.remove(path)
@@ -487,18 +491,18 @@ function restorePiece(
  * so that a broker would recover the logs after a crash. The marker is put back if the work
  * succeeds.
  */
-function inRoot(
+function withLogDirLocked(
   fs: FileSystem,
-  root: string | undefined,
+  logDir: string | undefined,
   options: RepairOptions,
   work: () => void,
 ): void {
-  const session = root === undefined ? undefined : RootSession.begin(fs, root, options)
+  const session = logDir === undefined ? undefined : LogDirSession.begin(fs, logDir, options)
   try {
     session?.removeMarker()
-    session?.keepMarkerAway()
+    session?.markUnclean()
     work()
-    session?.bringMarkerBack()
+    session?.unmarkUnclean()
   } finally {
     session?.end()
   }
@@ -507,17 +511,17 @@ function inRoot(
 function restoreCheckpoints(
   fs: FileSystem,
   dir: string,
-  root: string | undefined,
+  logDir: string | undefined,
   { checkpoints = {} }: BackupManifest,
   wasInterrupted: boolean,
 ): void {
-  if (root === undefined) return
+  if (logDir === undefined) return
   for (const [file, text] of Object.entries(checkpoints)) {
     const offset = text === null ? undefined : BigInt(text)
     // An interrupted recovery has lowered the recovery point because the indexes above it may be
     // incomplete, so it must not rise again.
     const mayRise = !wasInterrupted || file !== RECOVERY_POINT_CHECKPOINT_NAME
-    updateCheckpoint(fs, join(root, file), checkpointedName(basename(dir)), (now) =>
+    updateCheckpoint(fs, join(logDir, file), checkpointedName(basename(dir)), (now) =>
       mayRise || (offset ?? 0n) <= (now ?? 0n) ? offset : now,
     )
   }

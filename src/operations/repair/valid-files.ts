@@ -5,7 +5,7 @@
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import {
-  dataRootOf,
+  logDirOf,
   type FileChange,
   type FileSystem,
   isDryRunBesideWriter,
@@ -24,13 +24,13 @@ import {
   TIME_INDEX_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
-import { BesideWriter } from '../verify/writer-steps.ts'
+import { LiveWriterFilter } from '../verify/writer-steps.ts'
 import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
-import { type RoutineContext, segmentsOf } from './routine.ts'
+import { type RoutineContext, segmentsBeforeRepair } from './routine.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
@@ -40,7 +40,7 @@ import { isBeforeProducers } from '../verify/writer-era.ts'
  * The number of segments that are verified one by one, before the whole log is verified at once
  * instead.
  */
-const SINGLE_CHECKS = 8
+const MAX_SINGLE_SEGMENT_CHECKS = 8
 
 /**
  * Decides whether the files that a repair of one partition replaces were valid, by running the
@@ -50,7 +50,7 @@ const SINGLE_CHECKS = 8
  */
 export class ValidFiles {
   #isClosed: boolean | undefined
-  #isOld: boolean | undefined
+  #predatesSnapshots: boolean | undefined
   #lacksTimeIndexes: boolean | undefined
   /**
    * The files with a warning or worse, by the base offset of the verified segment. The key
@@ -76,7 +76,8 @@ export class ValidFiles {
     if (!this.#isClosed && !(isIndex && isWholeAfterCrash(context))) return false
     // Each check lists the directory and reads its snapshots, so if many segments change, they
     // share one check of the whole log.
-    const segment = isIndex && this.#faulty.size < SINGLE_CHECKS ? baseOffset : undefined
+    const segment =
+      isIndex && this.#faulty.size < MAX_SINGLE_SEGMENT_CHECKS ? baseOffset : undefined
     const faulty = this.#faulty.get(segment) ?? faultyFiles(dir, segment, context)
     this.#faulty.set(segment, faulty)
     // If a batch contradicts the leader epochs or a snapshot, the finding may name the `.log` file.
@@ -92,7 +93,7 @@ export class ValidFiles {
     const { before } = context
     const isOlder =
       kind === 'snapshot'
-        ? (this.#isOld ??= isOld(before, dir))
+        ? (this.#predatesSnapshots ??= predatesSnapshots(before, dir))
         : kind === 'time-index' && (this.#lacksTimeIndexes ??= isBeforeTimeIndexes(before, dir))
     return isOlder && (this.#isClosed ??= isClosed(dir, context))
   }
@@ -104,7 +105,7 @@ export class ValidFiles {
  */
 function isClosed(dir: string, context: RoutineContext): boolean {
   const { before, logEndOffset } = context
-  const { bases, areKept } = segmentsOf(context)
+  const { bases, areKept } = segmentsBeforeRepair(context)
   if (!areKept) return false
   if (isDryRunBesideWriter(context.before, context.dir)) return true
   if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
@@ -119,7 +120,7 @@ function isClosed(dir: string, context: RoutineContext): boolean {
  * Whether the log is from a Kafka release that had no producer snapshots. See
  * {@link isBeforeProducers}.
  */
-function isOld(fs: FileSystem, dir: string): boolean {
+function predatesSnapshots(fs: FileSystem, dir: string): boolean {
   const snapshots = offsetsOfFiles(fs.list(dir), SNAPSHOT_SUFFIX)
   let lastMagic: number | undefined
   if (!isBeforeProducers(fs, dir, { snapshots }, lastMagic)) return false
@@ -137,12 +138,12 @@ function isOld(fs: FileSystem, dir: string): boolean {
  * log directory must be that old too.
  */
 function isBeforeTimeIndexes(fs: FileSystem, dir: string): boolean {
-  const root = dataRootOf(fs, dir)
+  const logDir = logDirOf(fs, dir)
   return (
-    root !== undefined &&
-    !fs.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME)) &&
+    logDir !== undefined &&
+    !fs.exists(join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)) &&
     !fs.list(dir).some((name) => name.endsWith(TIME_INDEX_SUFFIX)) &&
-    isOld(fs, dir)
+    predatesSnapshots(fs, dir)
   )
 }
 
@@ -151,7 +152,7 @@ function isBeforeTimeIndexes(fs: FileSystem, dir: string): boolean {
  * writes the producer snapshot of the metadata log, and leaves its indexes untrimmed.
  */
 function staysUntrimmed(dir: string): boolean {
-  return basename(dir) === METADATA_FOLDER
+  return basename(dir) === METADATA_DIR_NAME
 }
 
 function endsWithZeros(fs: FileSystem, path: string, entryBytes: number): boolean {
@@ -173,16 +174,16 @@ function faultyFiles(
   const reporter = new FindingReporter(({ file, severity }) => {
     if (isAtLeast(severity, 'warning')) files.add(file)
   })
-  const root = {
+  const logDir = {
     logStartOffset,
     recoveryPoint: undefined,
     cleanShutdown: !isOpen,
     wasClosed: !isOpen && !staysUntrimmed(dir),
     mayLackTimeIndexes: isBeforeTimeIndexes(before, dir),
   }
-  const task = { dir, deep: false, load: false, root, onlySegment }
-  resultOf(
-    verifyPartition(before, task, isOpen ? new BesideWriter(before, dir, reporter) : reporter),
+  const task = { dir, deep: false, load: false, logDir, onlySegment }
+  walkToEndSync(
+    verifyPartition(before, task, isOpen ? new LiveWriterFilter(before, dir, reporter) : reporter),
   )
   return files
 }

@@ -3,12 +3,12 @@ import { dirname } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
   type FileSystem,
-  hiddenRecords,
+  hiddenRecordsError,
   type Log,
   PartitionWriter,
   type PartitionWriterOptions,
   type Permitted,
-  readRootState,
+  readLogDirState,
   SyncError,
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
@@ -26,7 +26,7 @@ export function withWriter<T>(
   target: RepairTarget,
   options: RepairOptions,
   work: (writer: PartitionWriter) => T,
-  own: PartitionWriterOptions = {},
+  overrides: PartitionWriterOptions = {},
 ): T {
   const writer = PartitionWriter.open(target.dir, {
     fs,
@@ -41,7 +41,7 @@ export function withWriter<T>(
     brokerIsStopped: options.brokerIsStopped,
     lockProbe: options.lockProbe,
     lockLeftovers: target.node?.lockLeftoversIn(dirname(target.dir)),
-    ...own,
+    ...overrides,
   })
   let result: T
   try {
@@ -49,15 +49,15 @@ export function withWriter<T>(
   } catch (error) {
     // A log whose offset index hides its last records cannot roll. That is damage and no fault of
     // the arguments, so it is reported as such.
-    const cause = error instanceof InvalidArgumentError ? hiddenRecords(writer.log) : undefined
+    const cause = error instanceof InvalidArgumentError ? hiddenRecordsError(writer.log) : undefined
     writer.abandon()
-    keepNames(fs, target.dir, error)
+    syncDirAfterFailedSync(fs, target.dir, error)
     throw cause ?? error
   }
   try {
     writer.close({ flush: true })
   } catch (error) {
-    keepNames(fs, target.dir, error)
+    syncDirAfterFailedSync(fs, target.dir, error)
     throw error
   }
   return result
@@ -67,7 +67,7 @@ export function withWriter<T>(
  * Syncs the partition directory after a failed sync. A second run would find the removed segments
  * gone, and may have no reason to sync the directory itself.
  */
-function keepNames(fs: FileSystem, dir: string, failure: unknown): void {
+function syncDirAfterFailedSync(fs: FileSystem, dir: string, failure: unknown): void {
   try {
     if (failure instanceof SyncError) fs.syncDirectory(dir)
   } catch (error) {
@@ -81,5 +81,5 @@ function keepNames(fs: FileSystem, dir: string, failure: unknown): void {
  * end if there is none. Retention and compaction remove nothing above it.
  */
 export function restoreHighWatermark(fs: FileSystem, { dir }: RepairTarget, log: Log): void {
-  log.updateHighWatermark(readRootState(fs, dir)?.highWatermark ?? log.logEndOffset)
+  log.updateHighWatermark(readLogDirState(fs, dir)?.highWatermark ?? log.logEndOffset)
 }

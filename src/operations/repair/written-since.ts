@@ -10,7 +10,7 @@ import {
   LOG_SUFFIX,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { isUnfinished } from '../../sources/locate/backup-manifests.ts'
+import { isBackupUnfinished } from '../../sources/locate/backup-manifests.ts'
 import { writtenSinceInterruption } from './interrupted.ts'
 import { endOfBatches } from './end-of-batches.ts'
 
@@ -31,7 +31,7 @@ export function writtenSince(
   const { after, sizesAfter = {}, files, command } = manifest
   const overlapping = overlappingSegment(fs, dir, manifest, logs)
   if (overlapping !== undefined) return overlapping
-  if (manifest.sizesAfter !== undefined && isUnfinished(fs, backupDir))
+  if (manifest.sizesAfter !== undefined && isBackupUnfinished(fs, backupDir))
     return writtenSinceInterruption(fs, place, manifest)
   if (after !== undefined) {
     const size = newest === undefined ? undefined : sizeOf(newest)

@@ -5,12 +5,12 @@
 import { resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { requireLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
-import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
-import { groupsOf, type GroupsOfRoot, groupsReading } from '../summary/groups.ts'
+import { readNodeGroups, type NodeGroups, groupsReading } from '../summary/groups.ts'
 import { infoOf, type PathInfo } from '../summary/info.ts'
 import { inspectOffsets, type OffsetsLookup } from '../summary/offsets.ts'
 import {
@@ -20,10 +20,10 @@ import {
   rateStats,
   type RateSums,
 } from '../summary/stats-rate.ts'
-import { topicsOf, type TopicSummary } from '../summary/topics.ts'
-import type { VerifyOptions, VerifyTotals } from '../verify/run.ts'
+import { summarizeTopics, type TopicSummary } from '../summary/topics.ts'
+import type { VerifyPathsOptions, VerifyTotals } from '../verify/run.ts'
 import { verifySource } from '../verify/source.ts'
-import { FindingList, type FoundList } from '../../sources/finding-list.ts'
+import { FindingList, type FindingSummary } from '../../sources/finding-list.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { WatchedLog } from './watched-log.ts'
@@ -48,13 +48,13 @@ export interface Report {
   readonly info: PathInfo
   readonly madeAt: bigint
   readonly verified: VerifyTotals
-  readonly found: FoundList
+  readonly found: FindingSummary
   /**
    * The topics of a log directory. This and `groups` are undefined in the report on a single
    * partition.
    */
   readonly topics: readonly TopicRow[] | undefined
-  readonly groups: GroupsOfRoot | undefined
+  readonly groups: NodeGroups | undefined
   readonly partitions: readonly PartitionPicture[]
   readonly partitionsLeftOut: number
   /** The errors for what could not be read. */
@@ -78,31 +78,31 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   const { now, run } = options
   const [target] = source.chosen
   if (target?.kind === 'file') {
-    const path = target.shown
+    const path = target.displayPath
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
       hint:
-        target.partition.origin.looseFile !== undefined
-          ? `a report needs a directory; "kafkats info ${shellQuoted(source.shown(path))}" describes this file`
-          : `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
+        target.partition.origin.standaloneFile !== undefined
+          ? `a report needs a directory; "kafkats info ${shellQuoted(source.toDisplayText(path))}" describes this file`
+          : `run "kafkats report ${shellQuoted(target.partition.displayPath)}" to report on its directory`,
     })
   }
-  if (target?.kind === 'partition') needLog(target)
+  if (target?.kind === 'partition') requireLog(target)
   const info = infoOf(source, now)
   const found = new FindingList()
   const all = source.isList
     ? source
         .chosenNode()
-        .roots.flatMap((root) => root.partitions)
+        .logDirs.flatMap((logDir) => logDir.partitions)
         .sort(byTopicAndNumber)
     : source.partitions()
-  const { watch, watched } = watching(all, new Set(toDraw(all, found)))
+  const { watch, watched } = watchersFor(all, new Set(choosePartitionsToDraw(all, found)))
   const verified = await run('Verifying', (progress) =>
     verifySource(source, { ...progress, watch }, (finding) => void found.add(finding)),
   )
   const errors: KafkatsError[] = []
   let topics: readonly TopicRow[] | undefined
-  let groups: GroupsOfRoot | undefined
+  let groups: NodeGroups | undefined
   if (source.isList) {
     const rates = new Map<string, RateSums>()
     const rateOf = (topic: string): RateSums => {
@@ -110,7 +110,7 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
       rates.set(topic, rate)
       return rate
     }
-    const walk = topicsOf(source.chosenNode(), {
+    const walk = summarizeTopics(source.chosenNode(), {
       count: true,
       internal: true,
       onRate: (topic, rate) => mergeRate(rateOf(topic), rate),
@@ -125,12 +125,12 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     const offsetsAt: OffsetsLookup = (partition) =>
       inspectOffsets(partition, { plainEnd: watched.get(partition.dir)?.plainEnd })
     const read = await run('Reading groups', (progress) =>
-      walkToEnd(groupsOf(source.node(), now, { topics: [source], offsetsAt }), progress),
+      walkToEnd(readNodeGroups(source.node(), now, { topics: [source], offsetsAt }), progress),
     )
     groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)
   }
-  const chosen = toDraw(all, found)
+  const chosen = choosePartitionsToDraw(all, found)
   const partitions: PartitionPicture[] = []
   for (const partition of chosen) {
     try {
@@ -142,7 +142,7 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   }
   const partitionsLeftOut = all.length - partitions.length
   for (const error of [...errors, ...partitions.flatMap((each) => each.errors)])
-    source.shownError(error)
+    source.toDisplayError(error)
   const madeAt = now
   return { info, madeAt, verified, found, topics, groups, partitions, partitionsLeftOut, errors }
 }
@@ -152,11 +152,11 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
  * it, and the map that receives them.
  * @param largest the partitions that will be drawn unless others have findings
  */
-function watching(
+function watchersFor(
   partitions: readonly PartitionPath[],
   largest: ReadonlySet<PartitionPath>,
-): Pick<VerifyOptions, 'watch'> & { readonly watched: ReadonlyMap<string, WatchedLog> } {
-  const byPath = new Map(partitions.map((each) => [resolve(each.shown), each]))
+): Pick<VerifyPathsOptions, 'watch'> & { readonly watched: ReadonlyMap<string, WatchedLog> } {
+  const byPath = new Map(partitions.map((each) => [resolve(each.displayPath), each]))
   const watched = new Map<string, WatchedLog>()
   const watch = (path: string): WatchedLog | undefined => {
     const partition = byPath.get(resolve(path))
@@ -192,9 +192,9 @@ async function draw(
     ({ errors }) => errors[0]?.message,
   )
   const picture = await run(`Drawing ${partition.name}`, (progress) => walkToEnd(walk, progress))
-  const counts = found.of(partition.name)
+  const counts = found.countsFor(partition.name)
   try {
-    const count = isKafkasOwn(partition.topic) ? 0 : samples
+    const count = isKafkaInternalTopic(partition.topic) ? 0 : samples
     const records = await lastSamples(partition, count)
     return { ...picture, found: counts, samples: records }
   } catch (error) {
@@ -204,16 +204,19 @@ async function draw(
 }
 
 /** Chooses the partitions to draw: those with findings, and the largest. They keep their order. */
-function toDraw(partitions: readonly PartitionPath[], found: FindingList): PartitionPath[] {
+function choosePartitionsToDraw(
+  partitions: readonly PartitionPath[],
+  found: FindingList,
+): PartitionPath[] {
   const ranked = partitions
     .filter(({ hasLog }) => hasLog)
     .map((partition) => {
-      const { fatal, error, warning } = found.of(partition.name)
+      const { fatal, error, warning } = found.countsFor(partition.name)
       const isWrong = fatal + error + warning > 0
       const bytes = usedBytesOf(partition)
       return {
         partition,
-        rank: isWrong ? 2 : isKafkasOwn(partition.topic) ? 0 : 1,
+        rank: isWrong ? 2 : isKafkaInternalTopic(partition.topic) ? 0 : 1,
         bytes,
       }
     })

@@ -7,10 +7,10 @@ import type { FileSystem } from '../../storage/index.ts'
 import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { findSegments, type SegmentFiles } from '../../sources/locate/segment-files.ts'
+import { findSegments, type SegmentPaths } from '../../sources/locate/segment-files.ts'
 import { usedSizesOf } from '../../sources/locate/used-sizes.ts'
 import { countedAfter } from '../../sources/operation.ts'
-import { attempt } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
 import { inspectOffsets, type PartitionOffsets } from '../summary/offsets.ts'
 import { segmentStats, type SegmentStats } from '../summary/segment-stats.ts'
@@ -98,23 +98,23 @@ export function* partitionPicture(
   fs: FileSystem,
   partition: PartitionPath,
   {
-    mostBlocks = MAX_BLOCKS,
+    maxBlocks = MAX_BLOCKS,
     findings = [],
     watched,
     plainEnd,
   }: {
-    readonly mostBlocks?: number
+    readonly maxBlocks?: number
     readonly findings?: readonly Finding[]
     readonly watched?: PictureSums | undefined
     readonly plainEnd?: bigint | undefined
   } = {},
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
-  const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
-  const log = attempt(errors, () => inspectOffsets(partition, { plainEnd }).result)
+  const files = findSegments(fs, partition.displayPath).filter(({ log }) => fs.exists(log))
+  const log = collectDataError(errors, () => inspectOffsets(partition, { plainEnd }).result)
   // An index may lead past damage, so it is trusted only if `verify` has found none.
   const epochs =
-    attempt(errors, () =>
+    collectDataError(errors, () =>
       inspectLog(partition, epochsOf, { usesUntrimmedIndexes: watched !== undefined }),
     ) ?? []
   const sizes = usedSizesOf(
@@ -128,7 +128,7 @@ export function* partitionPicture(
     watched?.segments.size === files.length &&
     files.every(({ baseOffset }) => watched.segments.has(baseOffset))
   const sums = isWatched ? watched : new PictureSums(partition)
-  const blocks = new BlockList(Math.ceil(files.length / mostBlocks))
+  const blocks = new BlockList(Math.ceil(files.length / maxBlocks))
   let done = 0
   for (const [i, segment] of files.entries()) {
     const known = sums.segments.get(segment.baseOffset)?.stats(fs, segment, sizes[i] ?? 0)
@@ -140,7 +140,7 @@ export function* partitionPicture(
     const next = files[i + 1]?.baseOffset
     const last = stats.lastOffset === null ? segment.baseOffset : stats.lastOffset + 1n
     blocks.add({ ...stats, size: sizes[i] ?? 0 }, next ?? log?.logEndOffset ?? last)
-    attempt(errors, () => {
+    collectDataError(errors, () => {
       density.add(fs, segment, sizes[i] ?? 0)
     })
     done += sizes[i] ?? 0
@@ -150,7 +150,7 @@ export function* partitionPicture(
   if (sums.hasTransactions) {
     transactions = sums.spans(
       isWatched
-        ? attempt(errors, () => sums.transactions.overview())
+        ? collectDataError(errors, () => sums.transactions.overview())
         : yield* countedAfter(
             done,
             untilDamage(readTransactions(fs, partition, sums.onCompleted), errors),
@@ -159,7 +159,7 @@ export function* partitionPicture(
   }
   return {
     partition: partition.name,
-    path: partition.shown,
+    path: partition.displayPath,
     bytes,
     batches: blocks.sum('batches'),
     records: blocks.sum('records'),
@@ -167,8 +167,8 @@ export function* partitionPicture(
     segments: blocks.blocks,
     index: density.result(),
     rate: rateStats(sums.rate),
-    epochs: epochs.slice(-mostBlocks),
-    epochsLeftOut: Math.max(0, epochs.length - mostBlocks),
+    epochs: epochs.slice(-maxBlocks),
+    epochsLeftOut: Math.max(0, epochs.length - maxBlocks),
     transactions,
     damage: damageMarks(partition, files, sizes, findings),
     errors,
@@ -177,7 +177,7 @@ export function* partitionPicture(
 
 function damageMarks(
   { dir }: PartitionPath,
-  files: readonly SegmentFiles[],
+  files: readonly SegmentPaths[],
   sizes: readonly number[],
   findings: readonly Finding[],
 ): DamageMark[] {
@@ -247,7 +247,7 @@ class DensitySums {
     this.#totalBytes = totalBytes
   }
 
-  add(fs: FileSystem, segment: SegmentFiles, size: number): void {
+  add(fs: FileSystem, segment: SegmentPaths, size: number): void {
     const start = this.#start
     this.#start += size
     let before = 0
@@ -281,7 +281,7 @@ function* untilDamage<T>(
   errors: KafkatsError[],
 ): Generator<number, T | undefined, void> {
   for (;;) {
-    const step = attempt(errors, () => walk.next())
+    const step = collectDataError(errors, () => walk.next())
     if (step === undefined || step.done === true) return step?.value
     yield step.value
   }

@@ -13,10 +13,10 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { NamedLog, Source } from '../../sources/locate/source.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { RecordReader } from '../../sources/read/record-reader.ts'
+import { ListingReader } from '../../sources/read/record-reader.ts'
 import type { EarlyEnd } from '../../sources/scan/segment-walk.ts'
 import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
 import {
@@ -92,7 +92,7 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
     fs.seeLogs()
     const plan = planOnce(listed, selection)
     close = () => fs.release(plan)
-    fs.hold(
+    fs.pin(
       plan,
       plan.ranges.map(({ path }) => basename(path)),
     )
@@ -126,7 +126,7 @@ export function cutOffsetOf({ fs, ranges, lastSegment }: StreamPlan): bigint | u
   const last = ranges.at(-1)
   if (lastSegment === undefined || last === undefined) return lastSegment
   let [endOffset, left] = [last.offset, last.length]
-  for (const batch of believedHeaders(fs, last.path, () => last.position)) {
+  for (const batch of uncheckedHeaders(fs, last.path, () => last.position)) {
     if ((left -= batch.sizeInBytes) < 0) break
     endOffset = batch.lastOffset + 1n
   }
@@ -135,13 +135,13 @@ export function cutOffsetOf({ fs, ranges, lastSegment }: StreamPlan): bigint | u
 
 function planOnce(
   partition: ListedPartition,
-  { segment, maxBytes, offset: asked }: StreamSelection,
+  { segment, maxBytes, offset: requested }: StreamSelection,
 ): Omit<StreamPlan, 'close'> {
   const { fs, dir } = partition
   requireSegment(partition, segment)
-  const reader = new RecordReader(partition, { logStartOffset: storedStartOf(partition), segment })
+  const reader = new ListingReader(partition, { logStartOffset: storedStartOf(partition), segment })
   const { logEndOffset } = reader
-  const offset = startOffset(reader, asked)
+  const offset = startOffset(reader, requested)
   const context = readOnlyContext(fs, dir)
   const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)
@@ -217,24 +217,27 @@ export function streamTargetOf(source: Source): NamedLog {
  */
 export function tornTailOf({ end }: StreamPlan, partition: PartitionPath): string | undefined {
   if (end === undefined) return undefined
-  const { fs, dir, root } = partition
+  const { fs, dir, logDir } = partition
   const { error, kind } = end
   const space = findUnusedSpace(partition, error)
   if (space !== undefined) return space.note
-  if (kind === 'damage' || !hasLiveWriter(fs, dir, root)) throw error
+  if (kind === 'damage' || !hasLiveWriter(fs, dir, logDir)) throw error
   return `the log ends inside a batch, which is being written: ${error.file ?? ''}, byte ${error.position ?? 0}`
 }
 
-function startOffset(reader: RecordReader, asked: StreamSelection['offset'] = 'earliest'): bigint {
+function startOffset(
+  reader: ListingReader,
+  requested: StreamSelection['offset'] = 'earliest',
+): bigint {
   const { logStartOffset, logEndOffset } = reader
-  if (asked === 'earliest') return logStartOffset
-  if (asked === 'latest') return logEndOffset
-  if (asked >= logStartOffset && asked <= logEndOffset) return asked
+  if (requested === 'earliest') return logStartOffset
+  if (requested === 'latest') return logEndOffset
+  if (requested >= logStartOffset && requested <= logEndOffset) return requested
   throw new OffsetOutOfRangeError(
-    `offset ${asked} is outside the log, which begins at ${logStartOffset} and ends at ${logEndOffset}`,
+    `offset ${requested} is outside the log, which begins at ${logStartOffset} and ends at ${logEndOffset}`,
     {
       file: reader.dir,
-      offset: asked,
+      offset: requested,
       hint: '--offset earliest and --offset latest are always valid',
     },
   )

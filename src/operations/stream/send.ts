@@ -37,11 +37,11 @@ export interface StreamResult {
  * A range is sent in chunks, and progress is reported after each. Chunks grow for a fast receiver,
  * which would wait between two, and shrink for a slow one.
  */
-const FIRST_PIECE_BYTES = 8 * 1024 * 1024
-const MIN_PIECE_BYTES = 1024 * 1024
-const MAX_PIECE_BYTES = 256 * 1024 * 1024
-const SHORT_MS = 100
-const LONG_MS = 400
+const FIRST_CHUNK_BYTES = 8 * 1024 * 1024
+const MIN_CHUNK_BYTES = 1024 * 1024
+const MAX_CHUNK_BYTES = 256 * 1024 * 1024
+const FAST_CHUNK_MS = 100
+const SLOW_CHUNK_MS = 400
 /** The longest wait for the receiver to close its side of the connection. */
 const MAX_CLOSE_MS = 5000
 
@@ -118,14 +118,14 @@ export async function sendPlan(
   const method = await resolveMethod(plan, to, options.method ?? 'auto')
   const startedAt = performance.now()
   let bytes = 0
-  const pace = { pieceBytes: FIRST_PIECE_BYTES }
+  const pace = { chunkBytes: FIRST_CHUNK_BYTES }
   let segments = 0
   for (const range of openRanges(plan)) {
     segments++
     for (const sent of sendRange(range, to, method, pace)) {
       const before = performance.now()
       bytes += await sent
-      adapt(pace, performance.now() - before)
+      adaptChunkSize(pace, performance.now() - before)
       options.onProgress?.(bytes)
     }
   }
@@ -165,9 +165,9 @@ async function resolveMethod(
   return isWorthIt && 'connecting' in to ? 'sendfile' : 'copy'
 }
 
-function adapt(pace: { pieceBytes: number }, tookMs: number): void {
-  if (tookMs < SHORT_MS) pace.pieceBytes = Math.min(pace.pieceBytes * 2, MAX_PIECE_BYTES)
-  else if (tookMs > LONG_MS) pace.pieceBytes = Math.max(pace.pieceBytes / 2, MIN_PIECE_BYTES)
+function adaptChunkSize(pace: { chunkBytes: number }, tookMs: number): void {
+  if (tookMs < FAST_CHUNK_MS) pace.chunkBytes = Math.min(pace.chunkBytes * 2, MAX_CHUNK_BYTES)
+  else if (tookMs > SLOW_CHUNK_MS) pace.chunkBytes = Math.max(pace.chunkBytes / 2, MIN_CHUNK_BYTES)
 }
 
 type OpenRange = StreamRange & { readonly file: OpenFile }
@@ -199,13 +199,13 @@ function* sendRange(
   { file, position, length }: OpenRange,
   to: Writable,
   method: TransferMethod,
-  pace: { readonly pieceBytes: number },
+  pace: { readonly chunkBytes: number },
 ): Generator<Promise<number>, void, void> {
   for (let done = 0; done < length;) {
     const part = {
       file,
       position: position + done,
-      length: Math.min(pace.pieceBytes, length - done),
+      length: Math.min(pace.chunkBytes, length - done),
     }
     done += part.length
     yield transfer({ to, parts: [part], method }).then(({ bytesSent }) => bytesSent)
@@ -224,11 +224,11 @@ export async function closeConnection(socket: Socket, bytesSent: number): Promis
   })
   socket.end()
   try {
-    const patience = new AbortController()
-    const tooLong = sleep(MAX_CLOSE_MS, undefined, { signal: patience.signal })
-    await Promise.race([closed, tooLong])
-    patience.abort()
-    await tooLong.catch(() => undefined)
+    const cancelTimeout = new AbortController()
+    const timeout = sleep(MAX_CLOSE_MS, undefined, { signal: cancelTimeout.signal })
+    await Promise.race([closed, timeout])
+    cancelTimeout.abort()
+    await timeout.catch(() => undefined)
   } catch (cause) {
     throw new ConnectionLostError(
       `the receiver closed the connection before it had all ${bytesSent} bytes`,

@@ -37,7 +37,7 @@ export async function listBrokers(
     ...unreportedNotes(stored),
     leaderNote(stored),
   ]
-  for (const text of notes) options.onNote?.(source.shown(text))
+  for (const text of notes) options.onNote?.(source.toDisplayText(text))
   const causes = omissions.flatMap(({ cause }) => cause ?? [])
   for (const error of [stored.layout.metadata.error ?? [], causes].flat())
     source.omissions.add(omissionOf(error))
@@ -47,7 +47,7 @@ export async function listBrokers(
 function unreportedNotes({ unreported, layout }: StoredReplicas): readonly string[] {
   if (unreported.length === 0) return []
   const bytes = unreported.reduce((sum, each) => sum + replicaBytesOf(each, layout), 0)
-  const names = namesText(unreported.map(({ shown }) => shown))
+  const names = namesText(unreported.map(({ displayPath }) => displayPath))
   return [
     `stray and deleted partitions are not counted, as in Kafka; they take ${bytes.toLocaleString('en-US')} bytes in ${names}`,
   ]

@@ -11,7 +11,7 @@ import {
   type Log,
 } from '../../storage/index.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import type { KafkatsError } from '../../base/errors.ts'
@@ -61,13 +61,13 @@ export interface InspectedEpochs extends Inspected<readonly EpochRange[]> {
  * it the last epoch. The last segment is therefore walked, unless its writer still runs.
  */
 export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
-  const { fs, dir, root } = partition
+  const { fs, dir, logDir } = partition
   const isFromBatches = !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const { result: found, damage } = inspectToEnd(partition, (log) => {
     const last = log.segments.at(-1)
-    if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, root)) {
+    if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, logDir)) {
       const range = { read: 'headers', end: last.size, isFollowed: () => false } as const
-      const end = resultOf(walkSegment(last.file, range, () => undefined))
+      const end = walkToEndSync(walkSegment(last.file, range, () => undefined))
       // Throwing makes `inspectLog` repeat the work without the index.
       if (end?.kind === 'damage') throw end.error
     }

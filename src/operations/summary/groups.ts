@@ -23,10 +23,10 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
-import { attempt } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/attempt.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { inspectOffsets, type OffsetsLookup, type PartitionOffsets } from './offsets.ts'
-import { withoutRecords, type WithoutRecords } from './unread.ts'
+import { findEmptyLagReason, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
@@ -37,7 +37,7 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { reportAbsences, reportMissing } from '../../sources/losses/loss-report.ts'
 import { omissionOf } from '../../sources/omission.ts'
-import { notedNodeOf } from '../../sources/locate/survey.ts'
+import { surveyedNodeOf } from '../../sources/locate/survey.ts'
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
@@ -122,7 +122,7 @@ export interface GroupSummary {
   readonly offsets: readonly GroupOffset[]
 }
 
-export interface GroupsOfRoot {
+export interface NodeGroups {
   readonly groups: readonly GroupSummary[]
   /** The errors for what could not be read. The groups come from the rest. */
   readonly errors: readonly KafkatsError[]
@@ -151,14 +151,14 @@ interface OffsetChoice {
  * Returns the groups of one node. If the source selects a topic, only the groups that read it are
  * returned.
  */
-export async function listGroups(
+export async function listStoredGroups(
   source: Source,
   options: ListGroupsOptions,
   { groupIds, topics = [] }: OffsetChoice = {},
 ): Promise<readonly GroupSummary[]> {
   const { now = BigInt(Date.now()), onNote } = options
-  const found = await walkToEnd(groupsOf(notedNodeOf(source), now), options)
-  for (const text of found.notes) onNote?.(source.shown(text))
+  const found = await walkToEnd(readNodeGroups(surveyedNodeOf(source), now), options)
+  for (const text of found.notes) onNote?.(source.toDisplayText(text))
   const { unreadable } = found
   if (unreadable > 0) {
     const records = unreadable === 1 ? 'record of a group is' : 'records of groups are'
@@ -175,13 +175,13 @@ export async function listGroups(
  * Reports the lost offsets that affect the result. A loss in the topics that store groups hides
  * commits, and one at the end of a log makes its lag wrong.
  */
-function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
+function checkLosses(source: Source, { groups, ends }: NodeGroups): void {
   const read = new Set(
     groups.flatMap(({ offsets }) => offsets.map((it) => `${it.topic}-${it.partition}`)),
   )
-  source.lostLogs(keepsGroups).forEach(source.omissions.add)
+  source.lostLogs(storesGroups).forEach(source.omissions.add)
   for (const each of livePartitions(source.node())) {
-    if (keepsGroups(each)) reportMissing(source.omissions, each)
+    if (storesGroups(each)) reportMissing(source.omissions, each)
     else if (read.has(each.name)) reportAbsences(source.omissions, each, [ends.absenceAt(each)])
   }
 }
@@ -214,14 +214,14 @@ function isAmong(choices: readonly TopicChoice[], place: Place): boolean {
  * the two topics so far.
  * @param now the time in milliseconds by which offsets count as expired
  */
-export function* groupsOf(
+export function* readNodeGroups(
   named: NodePaths,
   now: bigint,
   {
     topics = [],
     offsetsAt = inspectOffsets,
   }: { readonly topics?: readonly TopicChoice[]; readonly offsetsAt?: OffsetsLookup } = {},
-): Generator<number, GroupsOfRoot, void> {
+): Generator<number, NodeGroups, void> {
   const partitions = livePartitions(named)
   const errors: KafkatsError[] = []
   const { replay, shareState, doubts } = yield* replayGroupTopics(partitions, errors)
@@ -245,11 +245,11 @@ export function* groupsOf(
     for (const state of group.type === 'Share' ? shareState.ofGroup(group.groupId) : []) {
       offsets.push(shareOffset(state, ends, found?.image))
     }
-    const shown = offsets.filter((each) => isAmong(topics, each))
-    return summaryOf(group, shown.sort(byTopicAndNumber), found?.image)
+    const selected = offsets.filter((each) => isAmong(topics, each))
+    return summaryOf(group, selected.sort(byTopicAndNumber), found?.image)
   })
   const hasOffsets = partitions.some(({ topic }) => topic === OFFSETS_TOPIC)
-  const absent = named.node.absentPartitions().filter(keepsGroups)
+  const absent = named.node.absentPartitions().filter(storesGroups)
   const notes = [
     ...(hasOffsets ? [] : [`this directory has no partition of ${OFFSETS_TOPIC}`]),
     ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
@@ -259,7 +259,7 @@ export function* groupsOf(
 }
 
 /** Returns whether a partition belongs to one of the two topics that store groups. */
-export function keepsGroups({ topic }: Place): boolean {
+export function storesGroups({ topic }: Place): boolean {
   return topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC
 }
 
@@ -283,12 +283,12 @@ export function* replayGroupTopics(
   const shareState = new ShareStateReplay()
   const doubts: string[] = []
   let doneBytes = 0
-  for (const each of partitions.filter(keepsGroups)) {
+  for (const each of partitions.filter(storesGroups)) {
     // This runs again if a broker changes the partition meanwhile. That is harmless, because a
     // second replay also leaves the last value of each key.
     const replayOnce = (listed: PartitionPath): { errors: KafkatsError[]; doubts: string[] } => {
       const found = { errors: [] as KafkatsError[], doubts: [] as string[] }
-      attempt(found.errors, () => {
+      collectDataError(found.errors, () => {
         for (const batch of decidedBatches(listed, found.errors, (text) =>
           found.doubts.push(text),
         )) {
@@ -299,7 +299,9 @@ export function* replayGroupTopics(
       })
       return found
     }
-    const found = attempt(errors, () => onListing(each, replayOnce, (it) => it.errors[0]?.message))
+    const found = collectDataError(errors, () =>
+      onListing(each, replayOnce, (it) => it.errors[0]?.message),
+    )
     for (const error of found?.errors ?? []) errors.push(error)
     for (const text of found?.doubts ?? []) doubts.push(text)
     yield doneBytes
@@ -321,7 +323,7 @@ class LogEnds {
   readonly #offsetsAt: OffsetsLookup
   readonly #endOf = memoized((path: PartitionPath) => {
     const { result, damage, sound, absence } =
-      this.#ask(
+      this.#tryOn(
         path,
         (listed) => {
           const found = this.#offsetsAt(listed)
@@ -371,20 +373,20 @@ class LogEnds {
     if (plain !== undefined && from <= plain && plain < to) return null
     if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
-    return this.#ask(path, (listed) => withoutRecords(listed, range)) ?? null
+    return this.#tryOn(path, (listed) => findEmptyLagReason(listed, range)) ?? null
   }
 
   /**
    * Runs `work` on a partition. Returns undefined after an error, which is recorded, and for a
    * partition that was deleted meanwhile, whose lag is simply unknown.
    */
-  #ask<T>(
+  #tryOn<T>(
     path: PartitionPath,
     work: (listed: PartitionPath) => T,
     faultOf?: FaultOf<T>,
   ): T | undefined {
     const errors: KafkatsError[] = []
-    const result = attempt(errors, () => onListing(path, work, faultOf))
+    const result = collectDataError(errors, () => onListing(path, work, faultOf))
     this.#errors.push(...errors.filter((error) => !(error instanceof PartitionDeletedError)))
     return result
   }

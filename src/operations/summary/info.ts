@@ -4,13 +4,13 @@
  */
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   hasLiveWriter,
   mayBrokerRun,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   type Log,
   META_PROPERTIES_NAME,
   originOf,
@@ -25,34 +25,34 @@ import type { FilePath, PartitionPath } from '../../sources/locate/resolve-path.
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import type { Source, TopicChoice } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
-import { segmentFiles } from '../../sources/locate/segment-files.ts'
-import { type OperationOptions, resultOf, walkToEnd } from '../../sources/operation.ts'
+import { segmentPaths } from '../../sources/locate/segment-files.ts'
+import { type OperationOptions, walkToEndSync, walkToEnd } from '../../sources/operation.ts'
 import { FindingList, type SeverityCounts } from '../../sources/finding-list.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { findFullDisks, RETAIN_PURPOSE } from '../verify/full-disk.ts'
 import { bytesToVerify } from '../verify/plan.ts'
-import { verify } from '../verify/run.ts'
+import { verifyPaths } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
-import { attempt } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/attempt.ts'
 import { segmentStats } from './segment-stats.ts'
 import { bashQuoted, shellQuoted } from '../../base/text/shell-quoted.ts'
-import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
+import { livePartitions, requireResolvedLogDir } from '../../sources/locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import {
-  lackNotes,
+  mirrorLackNotes,
   type MirrorState,
   readMirrorState,
 } from '../../internal-topics/placement/mirror-state.ts'
 import { stillLostIn } from '../../sources/losses/mirror-gaps.ts'
-import { offsetsOf } from './offsets.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { offsetsOfLog } from './offsets.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { checkTopicPlacement } from '../verify/topic-placement.ts'
-import { verifiedNodes } from '../verify/nodes.ts'
+import { logDirsByNode } from '../verify/nodes.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
-import { namedTarget } from '../dump/named-files.ts'
+import { displayTarget } from '../dump/named-files.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /** The value of one fact about a path. */
@@ -105,9 +105,9 @@ export interface CheckedInfo extends PathInfo {
  * `info` verifies the logs only if they have at most this many bytes, in at most
  * {@link MAX_VERIFIED_PARTITIONS} partitions.
  */
-const VERIFIED_BYTES = 64 * 1024 * 1024
-const VERIFIED_PARTITIONS = 500
-const SHOWN_FINDINGS = 5
+const MAX_VERIFIED_BYTES = 64 * 1024 * 1024
+const MAX_VERIFIED_PARTITIONS = 500
+const MAX_LISTED_FINDINGS = 5
 
 type Quote = (word: string) => string
 
@@ -125,8 +125,8 @@ export async function checkedInfoOf(
   const info = await verifiedInfoOf(source, options, quote)
   const full = findFullDisks(source)
   if (full.length === 0) return info
-  const retain = full.map(({ retainWords }) => ({
-    command: retainWords.map(quote).join(' '),
+  const retain = full.map(({ retainArguments }) => ({
+    command: retainArguments.map(quote).join(' '),
     why: RETAIN_PURPOSE,
   }))
   return {
@@ -146,16 +146,16 @@ async function verifiedInfoOf(
   options.signal?.throwIfAborted()
   const info = infoOf(source, BigInt(Date.now()), quote)
   const hasLogs = info.kind !== 'file' || info.facts['fileKind'] === 'log'
-  if (!hasLogs || Number(info.facts['partitions'] ?? 1) > VERIFIED_PARTITIONS) {
+  if (!hasLogs || Number(info.facts['partitions'] ?? 1) > MAX_VERIFIED_PARTITIONS) {
     return { ...info, found: null }
   }
-  if (bytesToVerify(fs, paths) > VERIFIED_BYTES) return { ...info, found: null }
+  if (bytesToVerify(fs, paths) > MAX_VERIFIED_BYTES) return { ...info, found: null }
   const list = new FindingList()
   await walkToEnd(
-    verify(paths, {
+    verifyPaths(paths, {
       fileSystem: fs,
       deep: false,
-      nodes: verifiedNodes(source),
+      nodes: logDirsByNode(source),
       onFinding: list.add.bind(list),
     }),
     options,
@@ -165,20 +165,24 @@ async function verifiedInfoOf(
     list.findings.filter((finding) => finding.severity === severity),
   )
   const known = info.problems.filter(
-    (problem) => !worst.some(({ message }) => source.shown(message) === problem),
+    (problem) => !worst.some(({ message }) => source.toDisplayText(message) === problem),
   )
   const problems = [
     ...known,
-    ...worst.slice(0, SHOWN_FINDINGS).map((each) => source.shown(problemText(each, source))),
+    ...worst
+      .slice(0, MAX_LISTED_FINDINGS)
+      .map((each) => source.toDisplayText(problemText(each, source))),
   ]
-  if (worst.length > SHOWN_FINDINGS) problems.push(`and ${worst.length - SHOWN_FINDINGS} more`)
+  if (worst.length > MAX_LISTED_FINDINGS)
+    problems.push(`and ${worst.length - MAX_LISTED_FINDINGS} more`)
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
-  const next = problems.length === 0 ? others : withVerify(wordsOf(source, quote), problems, others)
+  const next =
+    problems.length === 0 ? others : withVerify(argumentsOf(source, quote), problems, others)
   return { ...info, problems, next, found: list.counts }
 }
 
 function problemText({ message, file }: Finding, source: Source): string {
-  return `${message} (${source.cluster === undefined ? basename(source.shown(file)) : file})`
+  return `${message} (${source.cluster === undefined ? basename(source.toDisplayText(file)) : file})`
 }
 
 /**
@@ -200,22 +204,22 @@ export function infoOf(
   survey(source, 'described')
   let info: PathInfo
   if (only === undefined) info = nodeInfo(source, now, quote)
-  else if (only.kind === 'file') info = fileInfo(only, source, wordsOf(source, quote))
-  else info = onListing(only, (listed) => partitionInfo(listed, wordsOf(source, quote), now))
+  else if (only.kind === 'file') info = fileInfo(only, source, argumentsOf(source, quote))
+  else info = onListing(only, (listed) => partitionInfo(listed, argumentsOf(source, quote), now))
   if (only?.kind !== 'file') info = withMirror(info, source, only)
-  const shown = (text: string): string => source.shown(text)
+  const toDisplayText = (text: string): string => source.toDisplayText(text)
   return {
     ...info,
-    path: shown(info.path),
-    problems: info.problems.map(shown),
-    notes: info.notes.map(shown),
+    path: toDisplayText(info.path),
+    problems: info.problems.map(toDisplayText),
+    notes: info.notes.map(toDisplayText),
   }
 }
 
 function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefined): PathInfo {
-  const root = only === undefined ? source.chosenNode().roots[0]?.dir : only.root
-  const state = root === undefined ? undefined : readMirrorState(source.fs, root)
-  if (root === undefined || state === undefined) return info
+  const logDir = only === undefined ? source.chosenNode().logDirs[0]?.dir : only.logDir
+  const state = logDir === undefined ? undefined : readMirrorState(source.fs, logDir)
+  if (logDir === undefined || state === undefined) return info
   const { topic } = only ?? source
   const mirror = {
     ...state,
@@ -225,9 +229,9 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
     ...info,
     mirror,
     notes: [
-      ...lackNotes(state, {
+      ...mirrorLackNotes(state, {
         topics: mirror.topics.map((each) => each.topic),
-        isLost: stillLostIn(source.fs, root),
+        isLost: stillLostIn(source.fs, logDir),
       }),
       ...info.notes,
     ],
@@ -235,11 +239,15 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
 }
 
 /** Returns the quoted arguments with which another command reads the same source. */
-function wordsOf(source: Source, quote: Quote, { topic, partition }: TopicChoice = source): string {
+function argumentsOf(
+  source: Source,
+  quote: Quote,
+  { topic, partition }: TopicChoice = source,
+): string {
   const words = [
     ...(source.cluster === undefined
-      ? source.named.map(({ shown }) => source.shown(shown))
-      : source.paths.map((path) => source.shown(path))),
+      ? source.named.map(({ displayPath }) => source.toDisplayText(displayPath))
+      : source.paths.map((path) => source.toDisplayText(path))),
     ...(topic === undefined ? [] : ['--topic', topic]),
     ...(partition === undefined ? [] : ['--partition', String(partition)]),
     ...source.remoteFlags,
@@ -249,31 +257,34 @@ function wordsOf(source: Source, quote: Quote, { topic, partition }: TopicChoice
 
 function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
   const { fs, cluster } = source
-  const { node, roots } = source.chosenNode()
-  const { dir = '', shown = '' } = roots[0] ?? {}
+  const { node, logDirs } = source.chosenNode()
+  const { dir = '', displayPath = '' } = logDirs[0] ?? {}
   const { found, error } = node.metadata
   const metaPath = join(dir, META_PROPERTIES_NAME)
   // The error is dropped here, because `metadataFileNotes` reports it among the problems.
-  const meta = fs.exists(metaPath) ? attempt([], () => readMetaProperties(fs, metaPath)) : undefined
-  const partitions = livePartitions({ roots })
-  const readable = partitions.filter(({ denial }) => denial === undefined)
+  const meta = fs.exists(metaPath)
+    ? collectDataError([], () => readMetaProperties(fs, metaPath))
+    : undefined
+  const partitions = livePartitions({ logDirs })
+  const readable = partitions.filter(({ listingError }) => listingError === undefined)
   const level = found?.image.features.get(METADATA_VERSION_FEATURE)
-  const others = (cluster === undefined ? roots : source.chosen.map(needDataRoot))
-    .flatMap((root) => root.partitions)
-    .filter(({ name }) => !isLivePartitionFolder(name))
-  const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
+  const others = (cluster === undefined ? logDirs : source.chosen.map(requireResolvedLogDir))
+    .flatMap((logDir) => logDir.partitions)
+    .filter(({ name }) => !isLivePartitionDir(name))
+  const internal = partitions.filter(({ topic }) => isKafkaInternalTopic(topic))
   const mode = metadataModeOf(fs, dir, { state: found?.state })
   const isBroker = meta !== undefined
   // Kafka leaves no marker of a clean shutdown in a directory that has only the metadata log.
-  const wasClosed = (cluster ?? source.node()).roots
+  const wasClosed = (cluster ?? source.node()).logDirs
     .filter(
-      (root) =>
-        roots.length === 1 || root.partitions.map(({ name }) => name).join() !== METADATA_FOLDER,
+      (logDir) =>
+        logDirs.length === 1 ||
+        logDir.partitions.map(({ name }) => name).join() !== METADATA_DIR_NAME,
     )
-    .every((root) => fs.exists(join(root.dir, CLEAN_SHUTDOWN_NAME)))
+    .every((logDir) => fs.exists(join(logDir.dir, CLEAN_SHUTDOWN_NAME)))
   const isRunning = readable.some((each) => hasLiveWriter(fs, each.dir, dirname(each.dir)))
-  const mayRun = !isRunning && roots.some((root) => mayBrokerRun(fs, root.dir))
-  const problems = roots.flatMap((root) => metadataFileNotes(root.dir, fs))
+  const mayRun = !isRunning && logDirs.some((logDir) => mayBrokerRun(fs, logDir.dir))
+  const problems = logDirs.flatMap((logDir) => metadataFileNotes(logDir.dir, fs))
   if (error !== undefined) problems.push(error.message)
   if (isBroker && !wasClosed && !isRunning) {
     problems.push(
@@ -282,12 +293,12 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
         : `${cluster === undefined ? 'the' : 'a'} broker was not shut down cleanly, so logs may end inside a batch`,
     )
   }
-  const words = wordsOf(source, quote)
+  const words = argumentsOf(source, quote)
   return {
-    path: cluster === undefined ? shown : source.shown(source.paths[0] ?? ''),
+    path: cluster === undefined ? displayPath : source.toDisplayText(source.paths[0] ?? ''),
     kind: 'data-root',
     facts: {
-      ...(roots.length > 1 && { logDirectories: roots.map((root) => root.shown) }),
+      ...(logDirs.length > 1 && { logDirectories: logDirs.map((logDir) => logDir.displayPath) }),
       clusterId: meta?.clusterId ?? null,
       nodeId: cluster === undefined ? (meta?.nodeId ?? null) : null,
       ...(cluster !== undefined && { nodeIds: cluster.layout.nodeIds.map(String) }),
@@ -299,9 +310,9 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
       isRunning: mayRun ? null : isRunning,
       closedCleanly: wasClosed,
       topics: new Set(partitions.map(({ topic }) => topic)).size,
-      internalTopics: new Set(own.map(({ topic }) => topic)).size,
+      internalTopics: new Set(internal.map(({ topic }) => topic)).size,
       partitions: partitions.length,
-      internalPartitions: own.length,
+      internalPartitions: internal.length,
       bytes: readable.reduce((sum, partition) => sum + usedBytesOf(partition), 0),
       beingDeletedOrStray: others.map(({ name }) => name),
     },
@@ -310,7 +321,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
     next: withVerify(words, problems, [
       { command: `topics ${words}`, why: 'lists the topics and their configs' },
       {
-        command: `groups ${wordsOf(source, quote, { topic: source.topic })}`,
+        command: `groups ${argumentsOf(source, quote, { topic: source.topic })}`,
         why: 'lists the consumer groups and their lag',
       },
       {
@@ -322,27 +333,29 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
 }
 
 function partitionInfo(partition: PartitionPath, words: string, now: bigint): PathInfo {
-  const { fs, shown, dir, topic, root } = partition
+  const { fs, displayPath, dir, topic, logDir } = partition
   const errors: KafkatsError[] = []
-  const isBeingWritten = hasLiveWriter(fs, dir, root)
+  const isBeingWritten = hasLiveWriter(fs, dir, logDir)
   const facts: Record<string, Fact> = { topic, partition: partition.partition, isBeingWritten }
   const problems: string[] = []
   const notes: string[] = []
   if (!partition.hasLog) problems.push('the directory has no .log file')
   else {
     const isClosed =
-      root === undefined ? wasClosedCleanly(fs, dir) : fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
+      logDir === undefined
+        ? wasClosedCleanly(fs, dir)
+        : fs.exists(join(logDir, CLEAN_SHUTDOWN_NAME))
     if (!isClosed && !isBeingWritten) {
       problems.push('its writer did not close it: the log may end inside a batch')
     }
-    attempt(errors, () => {
+    collectDataError(errors, () => {
       inspectLog(partition, (log) => {
         const { highWatermark, lastStableOffset } = log
         Object.assign(facts, {
           closedCleanly: isClosed,
           segments: log.segments.length,
           bytes: log.sizeInBytes,
-          ...offsetsOf(log),
+          ...offsetsOfLog(log),
           leaderEpoch: log.leaderEpochs.latestEpoch ?? null,
           newestTimestamp: newestTimestamp(log),
           settings: topicSettings(fs)(dir).own,
@@ -356,7 +369,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
   }
   problems.push(...errors.map(({ message }) => message))
   return {
-    path: shown,
+    path: displayPath,
     kind: 'partition',
     facts,
     problems,
@@ -389,7 +402,7 @@ function isExpired(partition: PartitionPath, now: bigint): boolean {
     const filled = log.segments.filter(({ size }) => size > 0).reverse()
     return filled.length > 0 && filled.every(({ largestTimestamp }) => largestTimestamp < limit)
   }
-  return attempt([], () => inspectLog(partition, isOld)) === true
+  return collectDataError([], () => inspectLog(partition, isOld)) === true
 }
 
 /**
@@ -420,23 +433,25 @@ const INDEX_KINDS: readonly DumpKind[] = ['offset-index', 'time-index', 'txn-ind
 
 function fileInfo(file: FilePath, source: Source, words: string): PathInfo {
   const { fs } = file.partition
-  const { shown } = file
-  const target = dumpTarget(shown)
+  const { displayPath } = file
+  const target = dumpTarget(displayPath)
   if (target === undefined) {
-    throw new NotAPartitionError(`${shown} is not a Kafka file`, {
-      file: shown,
-      hint: `"kafkats info ${shellQuoted(dirname(shown))}" looks at its directory`,
+    throw new NotAPartitionError(`${displayPath} is not a Kafka file`, {
+      file: displayPath,
+      hint: `"kafkats info ${shellQuoted(dirname(displayPath))}" looks at its directory`,
     })
   }
   const { kind, baseOffset } = target
   const errors: KafkatsError[] = []
-  const facts: Record<string, Fact> = { fileKind: kind, bytes: fs.stat(shown)?.size ?? 0 }
-  const { path, name } = namedTarget(source, target)
-  if (baseOffset !== undefined && originOf(fs, shown).looseFile?.hasOffset !== false)
+  const facts: Record<string, Fact> = { fileKind: kind, bytes: fs.stat(displayPath)?.size ?? 0 }
+  const { path, name } = displayTarget(source, target)
+  if (baseOffset !== undefined && originOf(fs, displayPath).standaloneFile?.hasOffset !== false)
     facts['baseOffset'] = baseOffset
   if (kind === 'log' && baseOffset !== undefined) {
-    attempt(errors, () => {
-      const { stats, error } = resultOf(segmentStats(fs, segmentFiles(dirname(shown), baseOffset)))
+    collectDataError(errors, () => {
+      const { stats, error } = walkToEndSync(
+        segmentStats(fs, segmentPaths(dirname(displayPath), baseOffset)),
+      )
       const { batches, records, lastOffset, firstTimestamp, lastTimestamp, compression } = stats
       const codecs = Object.keys(compression)
       Object.assign(facts, {
@@ -451,7 +466,7 @@ function fileInfo(file: FilePath, source: Source, words: string): PathInfo {
       if (error !== undefined) errors.push(error)
     })
   } else if (kind !== 'log' && kind !== 'kraft-snapshot') {
-    attempt(errors, () => {
+    collectDataError(errors, () => {
       const all = dumpEntries(fs, target, { asKafka: false })
       let entries = 0
       while (all.next().done !== true) entries++

@@ -4,7 +4,7 @@
  * operations/cluster/summary/metadata.ts gets it from a running cluster.
  */
 import { join } from 'node:path'
-import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { byTopic, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import type { NewerRecords } from '../../internal-topics/metadata/newer-records.ts'
 import type { LogEnd } from '../../internal-topics/metadata/observed-log.ts'
@@ -16,7 +16,7 @@ import { type FileSystem, META_PROPERTIES_NAME, readMetaProperties } from '../..
 import type { NodePaths } from '../../sources/locate/nodes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../sources/locate/source.ts'
 import type { Quorum } from '../../internal-topics/metadata/quorum.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { aclSummaries, type AclSummary, appliesToTopic } from './acls.ts'
 import { brokerConfigsOf, type BrokerConfigSummary } from './broker-configs.ts'
 
@@ -63,7 +63,7 @@ export interface ListenerSummary<Unknown = null> {
   readonly port: number
 }
 
-export interface BrokerSummary<Unknown = null> {
+export interface BrokerRegistrationSummary<Unknown = null> {
   readonly id: number
   /** The broker's state. A fenced broker serves no clients: it is starting, stopped or cut off. */
   readonly state: 'active' | 'stopping' | 'fenced'
@@ -74,11 +74,11 @@ export interface BrokerSummary<Unknown = null> {
 }
 
 /** The fields that only the metadata log has, and that are null with --bootstrap-server. */
-type OfLogAlone = 'directories' | 'leaderRecoveryState' | 'partitionEpoch'
+type LogOnlyFields = 'directories' | 'leaderRecoveryState' | 'partitionEpoch'
 
 export interface PartitionSummary<Unknown = null> extends Omit<
   PartitionState,
-  'leader' | OfLogAlone
+  'leader' | LogOnlyFields
 > {
   readonly topic: string
   readonly partition: number
@@ -112,7 +112,7 @@ export interface MetadataSummary<Unknown = null> {
   readonly quorum?: Quorum
   /** The copies of the metadata log. The best comes first, and all other fields are from it. */
   readonly copies?: readonly MetadataCopySummary[]
-  readonly brokers: readonly BrokerSummary<Unknown>[]
+  readonly brokers: readonly BrokerRegistrationSummary<Unknown>[]
   readonly partitions: readonly PartitionSummary<Unknown>[]
   /** The ACL entries, present only with --acls. */
   readonly acls?: readonly AclSummary[]
@@ -132,11 +132,11 @@ export interface MetadataParts {
  * Reads the metadata log of one node.
  * @throws InvalidArgumentError if its log directories have none
  */
-export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
+export function metadataOfNode({ node, logDirs }: NodePaths): ClusterMetadata {
   const { fs } = node
-  const dir = node.metadataDir ?? roots[0]?.dir ?? ''
+  const dir = node.metadataDir ?? logDirs[0]?.dir ?? ''
   const log = readMetadataLog(fs, dir, { withoutQuorumState: true })
-  if (log === undefined) throw withoutMetadata(dir, fs)
+  if (log === undefined) throw noMetadataError(dir, fs)
   const path = join(dir, META_PROPERTIES_NAME)
   const clusterId = ifIntact(() => readMetaProperties(fs, path))?.clusterId
   const end = { offset: log.endOffset, epoch: log.lastEpoch }
@@ -148,13 +148,13 @@ export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
  * Returns the error for a log directory without a metadata log. It names the directory's broker, if
  * that is known, and says where the metadata is.
  */
-function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
+function noMetadataError(dir: string, fs: FileSystem): InvalidArgumentError {
   const path = join(dir, META_PROPERTIES_NAME)
   const { version, nodeId = '' } = ifIntact(() => readMetaProperties(fs, path)) ?? {}
   const [owner, hint] =
     version === undefined
       ? ['', ASK_CONTROLLERS]
-      : isOfZooKeeper(fs, dir)
+      : usesZooKeeper(fs, dir)
         ? [`: it belongs to broker ${nodeId} of a cluster with ZooKeeper`, LIST_TOPICS]
         : [
             `: it belongs to broker ${nodeId} of a cluster whose controllers keep that log`,
@@ -188,7 +188,7 @@ export function summaryOfMetadata(
     epoch: broker.brokerEpoch,
   }))
   const topics = [...state.topics.values()]
-    .filter(({ name }) => options.internal || !isKafkasOwn(name))
+    .filter(({ name }) => options.internal || !isKafkaInternalTopic(name))
     .sort((a, b) => byTopic(a.name, b.name))
   return {
     clusterId,

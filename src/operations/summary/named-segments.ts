@@ -4,7 +4,11 @@
  */
 import { basename } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
+import {
+  findSegments,
+  type SegmentPaths,
+  segmentPathsIn,
+} from '../../sources/locate/segment-files.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { countedAfter, type WalkOptions, walkToEnd } from '../../sources/operation.ts'
 import { type RowName, rowNamer } from './row-names.ts'
@@ -14,7 +18,7 @@ import {
   PartitionDeletedError,
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
-import { HeldTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
+import { PinnedTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets, type SegmentEnds } from '../../sources/losses/missing-offsets.ts'
 import {
@@ -22,7 +26,7 @@ import {
   type PartitionPath,
   resolveEach,
 } from '../../sources/locate/resolve-path.ts'
-import { attempt } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/attempt.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
@@ -37,7 +41,7 @@ export interface SegmentSummaries<R> {
   readonly errors: readonly KafkatsError[]
 }
 
-export interface SizedSegment extends SegmentFiles {
+export interface SizedSegment extends SegmentPaths {
   /** The size of the `.log` file, in bytes. */
   readonly size: number
 }
@@ -64,46 +68,48 @@ export interface SegmentsOfSource extends Pick<SegmentSummaries<never>, 'isList'
 export function segmentsOfSource(source: Source, logTargets = source.logTargets): SegmentsOfSource {
   const { fs } = source
   const errors: KafkatsError[] = []
-  const byFolder = new Map<string, NamedSegments>()
+  const byDir = new Map<string, NamedSegments>()
   const add = (path: PartitionPath, file?: FilePath): boolean => {
-    const known = byFolder.get(path.shown)
+    const known = byDir.get(path.displayPath)
     if (known?.isWhole === true) return true
     try {
-      const named = file && findSegments(fs, file.shown)
+      const named = file && findSegments(fs, file.displayPath)
       return onListing(known?.partition ?? path, (partition) => {
-        const files = named ?? segmentsIn(partition.fs, partition.shown)
+        const files = named ?? segmentPathsIn(partition.fs, partition.displayPath)
         const segments = [
           ...(named === undefined ? [] : (known?.segments ?? [])),
           ...sized(partition.fs, files),
         ]
-        byFolder.set(path.shown, { partition, segments, isWhole: named === undefined })
+        byDir.set(path.displayPath, { partition, segments, isWhole: named === undefined })
         return files.length > 0
       })
     } catch (error) {
       if (!(error instanceof PartitionDeletedError && source.isList)) throw error
-      byFolder.delete(path.shown)
+      byDir.delete(path.displayPath)
       source.note(error.message)
       return true
     }
   }
   for (const found of resolveEach(logTargets, fs)) {
-    const isRoot = found.kind === 'data-root'
+    const isLogDir = found.kind === 'data-root'
     const addOne = (path: PartitionPath): boolean =>
-      isRoot
-        ? (attempt(errors, () => add(path)) ?? true)
+      isLogDir
+        ? (collectDataError(errors, () => add(path)) ?? true)
         : add(path, found.kind === 'file' ? found : undefined)
     const empty = partitionsAt(found).filter((path) => !addOne(path))
-    const [lacking] = !isRoot ? empty : empty.length === partitionsAt(found).length ? [found] : []
+    const [lacking] = !isLogDir ? empty : empty.length === partitionsAt(found).length ? [found] : []
     if (lacking !== undefined)
-      throw new NotAPartitionError(`${lacking.shown} has no segments`, { file: lacking.shown })
+      throw new NotAPartitionError(`${lacking.displayPath} has no segments`, {
+        file: lacking.displayPath,
+      })
   }
   survey(source, 'files')
-  const named = [...byFolder.values()]
+  const named = [...byDir.values()]
   const { isList } = source
   return { named, isList, errors, totalBytes: named.reduce((sum, each) => sum + bytesOf(each), 0) }
 }
 
-function sized(fs: FileSystem, all: readonly SegmentFiles[]): SizedSegment[] {
+function sized(fs: FileSystem, all: readonly SegmentPaths[]): SizedSegment[] {
   return all.flatMap((each) => {
     const size = fs.stat(each.log)?.size
     return size === undefined ? [] : { ...each, size }
@@ -127,7 +133,7 @@ export interface SegmentsSum<R> {
  * @param sum is called again if a broker changes the partition meanwhile. It gets `planned` only
  * the first time.
  */
-export async function sumEach<R>(
+export async function sumEachPartition<R>(
   source: Source,
   { named, isList, errors, totalBytes }: SegmentsOfSource,
   options: WalkOptions,
@@ -138,7 +144,7 @@ export async function sumEach<R>(
   ) => Generator<number, SegmentsSum<R>, void>,
 ): Promise<SegmentSummaries<RowName & { readonly result: R }>> {
   const found = new Map<string, R>()
-  const held = HeldTopics.of(named.map(({ partition }) => partition))
+  const pinned = PinnedTopics.of(named.map(({ partition }) => partition))
   let done = 0
   try {
     for (const each of named) {
@@ -146,11 +152,11 @@ export async function sumEach<R>(
       function* once(
         listed: ListedPartition,
       ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
-        const { fs, shown } = listed
+        const { fs, displayPath } = listed
         const isPlanned = listed === partition
         const segments = isPlanned
           ? each.segments
-          : sized(fs, isWhole ? segmentsIn(fs, shown) : each.segments)
+          : sized(fs, isWhole ? segmentPathsIn(fs, displayPath) : each.segments)
         const summed = yield* sum(fs, segments, isPlanned ? each : undefined)
         const judge = (): Absence[] => new MissingOffsets(listed).within({}, summed.ends)
         return {
@@ -161,23 +167,23 @@ export async function sumEach<R>(
       }
       try {
         const logs = new Set(each.segments.map(({ log }) => basename(log)))
-        const listed = held.begin(partition, (it) =>
+        const listed = pinned.begin(partition, (it) =>
           isWhole ? WHOLE_LOG(it) : it.fs.names.filter((name) => logs.has(name)),
         )
         const walk = walkOnListing(listed, once, (it) => it.errors[0]?.message)
         const summed = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
-        if (summed.count > 0) found.set(partition.shown, summed.result)
+        if (summed.count > 0) found.set(partition.displayPath, summed.result)
         errors.push(...summed.errors)
         reportAbsences(source.omissions, partition, summed.absences)
       } catch (error) {
         if (!isList) throw error
-        held.reportDeleted(partition, error, source.omissions)
+        pinned.reportDeleted(partition, error, source.omissions)
       }
-      held.release(partition)
+      pinned.release(partition)
       done += bytesOf(each)
     }
   } finally {
-    held.close()
+    pinned.close()
   }
   const nameOf = rowNamer(source, [...found.keys()])
   return {
@@ -191,6 +197,6 @@ export async function sumEach<R>(
  * Returns the end offset, exclusive, of a segment whose last batch ends at `lastOffset`, which is
  * null if it has none.
  */
-export function endOf({ baseOffset }: SegmentFiles, lastOffset: bigint | null): bigint {
+export function segmentEndOffset({ baseOffset }: SegmentPaths, lastOffset: bigint | null): bigint {
   return lastOffset === null ? baseOffset : lastOffset + 1n
 }

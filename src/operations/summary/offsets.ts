@@ -11,7 +11,7 @@ import {
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { openSoundLog } from './sound-log.ts'
-import { searchTime, type TimeSearch } from '../../sources/scan/time-search.ts'
+import { searchTime, type TimeSearchResult } from '../../sources/scan/time-search.ts'
 import { readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -58,7 +58,7 @@ export interface InspectedOffsets extends Inspected<PartitionOffsets> {
    */
   readonly isUnread: boolean
   /** The gaps in the offsets that the search for the timestamp has passed. */
-  readonly gaps?: TimeSearch['gaps'] | undefined
+  readonly gaps?: TimeSearchResult['gaps'] | undefined
 }
 
 /**
@@ -82,8 +82,8 @@ export function inspectOffsets(
     return { result, isUnread: false, sound }
   }
   const { result, damage } = inspectToEnd(partition, (log) => {
-    const offsets = offsetsOf(log, timestamp)
-    return { isUnread: hasUnreadStart(log), ...checkedByLog(log, offsets, timestamp) }
+    const offsets = offsetsOfLog(log, timestamp)
+    return { isUnread: hasUnreadStart(log), ...recheckTimeLookup(log, offsets, timestamp) }
   })
   return { ...result, damage: result.damage ?? damage, sound }
 }
@@ -92,13 +92,13 @@ export function inspectOffsets(
  * Repeats a lookup by timestamp with a search that checks the indexes and headers, which `Log`
  * trusts as Kafka does. That finds damage, and corrects the answer of a wrong index.
  */
-function checkedByLog(
+function recheckTimeLookup(
   log: Log,
   result: PartitionOffsets,
   timestamp: bigint | undefined,
 ): Pick<InspectedOffsets, 'result' | 'damage' | 'gaps'> {
   const { fs, dir, logStartOffset: startOffset } = log
-  const search = (time: bigint): TimeSearch =>
+  const search = (time: bigint): TimeSearchResult =>
     searchTime(readOnlyContext(fs, dir), time, { startOffset })
   if (result.found === undefined || timestamp === undefined) return { result }
   if (timestamp === MAX_TIMESTAMP)
@@ -143,7 +143,7 @@ export function offsetsInspector(
  * Returns the offsets of a log, and looks up `timestamp` if it is given: milliseconds, or one of
  * {@link NAMED_TIMES}.
  */
-export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
+export function offsetsOfLog(log: Log, timestamp?: bigint): PartitionOffsets {
   const { logStartOffset, highWatermark, lastStableOffset, logEndOffset } = log
   const localLogStartOffset = log.segments[0]?.baseOffset ?? logStartOffset
   const hasRemote = localLogStartOffset > logStartOffset

@@ -5,10 +5,10 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
 
 /** The reason why a broker, or a part of it, was not measured. */
-export interface Obstacle {
+export interface MeasuringObstacle {
   /** The part, such as `the log directory /data/2`. Absent for the whole broker. */
   readonly part?: string
   /** The reason, worded to follow the broker's name in a sentence. */
@@ -20,25 +20,25 @@ export interface Obstacle {
 }
 
 /** A sentence on what the sums lack. */
-export interface Omission {
+export interface SizeOmission {
   readonly text: string
   readonly cause: KafkatsError | undefined
 }
 
 /** An assigned replica that its broker does not report. */
-export interface Unmeasured extends TopicPartition {
+export interface UnmeasuredReplica extends TopicPartition {
   readonly broker: number
 }
 
 export interface ObstructedBroker {
   readonly id: number | null
-  readonly obstacles: readonly Obstacle[]
+  readonly obstacles: readonly MeasuringObstacle[]
 }
 
 /** Returns the notes on the replicas that the replicated bytes of topics lack. */
 export function topicNotes(
   brokers: readonly ObstructedBroker[],
-  unmeasured: readonly Unmeasured[],
+  unmeasured: readonly UnmeasuredReplica[],
 ): readonly string[] {
   return omissionsOf(brokers, unmeasured).map(({ text }) => `the replicated bytes lack ${text}`)
 }
@@ -49,8 +49,8 @@ export function topicNotes(
  */
 export function brokerOmissions(
   { short, others }: Readonly<Record<'short' | 'others', readonly ObstructedBroker[]>>,
-  unmeasured: readonly Unmeasured[],
-): readonly Omission[] {
+  unmeasured: readonly UnmeasuredReplica[],
+): readonly SizeOmission[] {
   return [
     ...omissionsOf(short, unmeasured).map(({ text, cause }) => ({
       text: `the sums lack ${text}`,
@@ -69,8 +69,8 @@ export function brokerOmissions(
  */
 function omissionsOf(
   brokers: readonly ObstructedBroker[],
-  unmeasured: readonly Unmeasured[],
-): readonly Omission[] {
+  unmeasured: readonly UnmeasuredReplica[],
+): readonly SizeOmission[] {
   const all = brokers.flatMap(({ id, obstacles }) => {
     const absent = unmeasured.filter(({ broker }) => broker === id)
     const own = obstacles.length > 0 || absent.length === 0 ? obstacles : [absenceOf(absent)]
@@ -87,13 +87,13 @@ function omissionsOf(
   )
 }
 
-function absenceOf(absent: readonly Unmeasured[]): Obstacle {
+function absenceOf(absent: readonly UnmeasuredReplica[]): MeasuringObstacle {
   const them = absent.length === 1 ? 'it' : 'them'
   return {
     part: namesText(
       absent
         .toSorted(byTopicAndNumber)
-        .map(({ topic, partition }) => partitionFolderName(topic, partition)),
+        .map(({ topic, partition }) => partitionDirName(topic, partition)),
     ),
     reason: `no log directory of that broker has ${them}`,
     pluralReason: `no log directory of those brokers has ${them}`,

@@ -8,13 +8,13 @@
  *
  * Kafka: core/server/ReplicaManager.scala, describeLogDirs
  */
-import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
 import {
   brokerOmissions,
   type ObstructedBroker,
-  type Omission,
+  type SizeOmission,
   topicNotes,
-  type Unmeasured,
+  type UnmeasuredReplica,
 } from './omissions.ts'
 
 /** The size of a topic with all its replicas. */
@@ -101,7 +101,7 @@ export interface SizedBroker extends ObstructedBroker {
   readonly logDirs: readonly SizedLogDir[]
 }
 
-export interface Assignment extends TopicPartition {
+export interface ReplicaAssignment extends TopicPartition {
   readonly replicas: readonly number[]
   /** The leader's id, or -1 if there is none. */
   readonly leader: number
@@ -112,7 +112,7 @@ export interface ReplicaSizes {
   /** The brokers, including all that an assignment names. */
   readonly brokers: readonly SizedBroker[]
   /** The assignments of the partitions, or undefined if there is no metadata. */
-  readonly assignments: readonly Assignment[] | undefined
+  readonly assignments: readonly ReplicaAssignment[] | undefined
 }
 
 /** Returns a lookup of each topic's size, and sentences on the replicas that were not measured. */
@@ -147,21 +147,21 @@ export function sumByTopic(sizes: ReplicaSizes): {
  */
 export function sumByBroker(
   sizes: ReplicaSizes,
-  isAll: boolean,
-): { readonly brokers: readonly BrokerSummary[]; readonly omissions: readonly Omission[] } {
+  isAllTopics: boolean,
+): { readonly brokers: readonly BrokerSummary[]; readonly omissions: readonly SizeOmission[] } {
   const { assignments } = sizes
   const unmeasured = unmeasuredIn(sizes)
   const lacking = Map.groupBy(unmeasured, ({ broker }): number | null => broker)
   const led = Map.groupBy(assignments ?? [], ({ leader }): number | null => leader)
-  const isShort = ({ id, obstacles }: SizedBroker): boolean =>
-    lacking.has(id) || (obstacles.length > 0 && (isAll || assignments === undefined))
+  const isIncomplete = ({ id, obstacles }: SizedBroker): boolean =>
+    lacking.has(id) || (obstacles.length > 0 && (isAllTopics || assignments === undefined))
   const sorted = sizes.brokers.toSorted(byId)
   const brokers = sorted.map((broker): BrokerSummary => {
     const { id, logDirs } = broker
     const held = replicasOn(broker)
     const unmeasuredReplicas = lacking.get(id)?.length ?? 0
     const isKnown = assignments !== undefined && id !== null
-    const isComplete = isKnown && !isShort(broker)
+    const isComplete = isKnown && !isIncomplete(broker)
     return {
       broker: id,
       replicas: held.filter(isCurrent).length + unmeasuredReplicas,
@@ -172,12 +172,15 @@ export function sumByBroker(
       logDirs: logDirs.map(summaryOf),
     }
   })
-  const [short, others] = [sorted.filter(isShort), sorted.filter((each) => !isShort(each))]
+  const [short, others] = [
+    sorted.filter(isIncomplete),
+    sorted.filter((each) => !isIncomplete(each)),
+  ]
   return { brokers, omissions: brokerOmissions({ short, others }, unmeasured) }
 }
 
 /** Returns the assigned replicas that their brokers do not report. */
-function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unmeasured[] {
+function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly UnmeasuredReplica[] {
   const held = new Map(
     brokers.map((each) => [each.id, new Set(replicasOn(each).filter(isCurrent).map(nameOf))]),
   )
@@ -195,9 +198,9 @@ function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unm
  * many replicas of it, because those are taken to be the missing ones.
  */
 function withoutAnonymous(
-  unmeasured: readonly Unmeasured[],
+  unmeasured: readonly UnmeasuredReplica[],
   brokers: readonly SizedBroker[],
-): readonly Unmeasured[] {
+): readonly UnmeasuredReplica[] {
   const anonymous = brokers.filter(({ id }) => id === null).flatMap(replicasOn)
   const held = Map.groupBy(anonymous.filter(isCurrent), nameOf)
   return [...Map.groupBy(unmeasured, nameOf)].flatMap(([name, own]) =>
@@ -231,7 +234,7 @@ function isCurrent({ isFuture }: SizedReplica): boolean {
 }
 
 function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionFolderName(topic, partition)
+  return partitionDirName(topic, partition)
 }
 
 function byId(a: SizedBroker, b: SizedBroker): number {

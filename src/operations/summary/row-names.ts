@@ -21,7 +21,7 @@ export function rowNamer(source: Source, dirs: readonly string[]): (dir: string)
   const repeats = new Set(paths.map((path) => basename(path))).size < paths.length
   return (dir) => ({
     partition: basename(resolve(dir)),
-    ...(repeats && { directory: source.shown(dir) }),
+    ...(repeats && { directory: source.toDisplayText(dir) }),
   })
 }
 

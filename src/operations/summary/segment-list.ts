@@ -6,12 +6,12 @@ import { segmentStats, type SegmentStats } from './segment-stats.ts'
 import type { RowName } from './row-names.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
-  endOf,
+  segmentEndOffset,
   segmentsOfSource,
   type SegmentsSum,
   type SegmentSummaries,
   type SizedSegment,
-  sumEach,
+  sumEachPartition,
 } from './named-segments.ts'
 
 export interface PartitionSegments extends RowName {
@@ -26,7 +26,7 @@ export async function listSegments(
   source: Source,
   options: OperationOptions,
 ): Promise<SegmentSummaries<PartitionSegments>> {
-  const { results, ...rest } = await sumEach(
+  const { results, ...rest } = await sumEachPartition(
     source,
     segmentsOfSource(source),
     options,
@@ -52,9 +52,9 @@ function* rowsOf(
   for (const segment of segments) {
     try {
       const { stats, error } = yield* countedAfter(done, segmentStats(fs, segment))
-      rows.push({ ...stats, file: basename(source.shown(segment.log)) })
+      rows.push({ ...stats, file: basename(source.toDisplayText(segment.log)) })
       if (error !== undefined) errors.push(error)
-      else ends.set(segment.baseOffset, endOf(segment, stats.lastOffset))
+      else ends.set(segment.baseOffset, segmentEndOffset(segment, stats.lastOffset))
     } catch (error) {
       // A segment that cannot be read loses only its own row.
       if (!(error instanceof KafkatsError)) throw error

@@ -21,7 +21,7 @@ import {
   OFFSET_INDEX_ENTRY_BYTES,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
+import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
 import { walkSegmentAt } from './segment-batches.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'
@@ -89,7 +89,7 @@ export type OnCountedBatch = (batch: Batch, records: number) => void
  */
 export function* segmentStats(
   fileSystem: FileSystem,
-  files: SegmentFiles,
+  files: SegmentPaths,
   onBatch?: OnCountedBatch,
 ): Generator<number, SegmentWalk, void> {
   const sums = new SegmentSums(files.baseOffset, onBatch)
@@ -130,7 +130,7 @@ export class SegmentSums {
     addCodec(this.#codecs, batch, reader)
   }
 
-  stats(fileSystem: FileSystem, files: SegmentFiles, size: number): SegmentStats {
+  stats(fileSystem: FileSystem, files: SegmentPaths, size: number): SegmentStats {
     return {
       baseOffset: this.#baseOffset,
       lastOffset: this.#lastOffset,

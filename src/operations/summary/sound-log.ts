@@ -55,14 +55,14 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { fs, dir, node, keptStartOffset } = partition
   if (partition.origin.remotePart !== undefined) return undefined
   const missing = bestEffort(() => new MissingOffsets(partition))
-  if (missing?.former.fs !== fs) return undefined
-  const { root: state, bases, snapshots } = missing.former
+  if (missing?.expected.fs !== fs) return undefined
+  const { logDirState: state, bases, snapshots } = missing.expected
   const [firstBase = -1n] = bases
   if (firstBase < 0n || new Set(bases).size < bases.length) return undefined
   if (remoteOffsetsOf(node, dir, firstBase) !== undefined) return undefined
   const logStartOffset = highest(
     firstBase,
-    state ? (keptStartOffset ?? state.logStartOffset) : missing.former.logStartOffset,
+    state ? (keptStartOffset ?? state.logStartOffset) : missing.expected.logStartOffset,
   )
   const context = { ...readingContext(fs, dir), usesUntrimmedIndexes: true }
   const segments: LogSegment[] = []

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { type Task, type TaskList, WorkAhead } from '../../base/platform/work-ahead.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { segmentSums, type StatsState, StatsSums } from './stats.ts'
@@ -60,7 +60,7 @@ export function logSummer({ logs, countsKeys }: StatsJob): Task<StatsState> {
     const log = logs[index]
     assert(log !== undefined)
     const sums = new StatsSums(countsKeys)
-    const damage = resultOf(segmentSums(diskFileSystem, log, sums), onProgress)
+    const damage = walkToEndSync(segmentSums(diskFileSystem, log, sums), onProgress)
     if (damage !== undefined) return { result: undefined, bytes: 0 }
     const result = sums.state()
     const { keys, frequentKeys } = result

@@ -81,7 +81,7 @@ export class DistinctCounter {
 
   #addHash(hash: number): void {
     if (this.#registers !== undefined) {
-      raise(this.#registers, hash)
+      updateRegister(this.#registers, hash)
       return
     }
     this.#hashes?.add(hash)
@@ -95,7 +95,7 @@ export class DistinctCounter {
   #sketch(): Uint8Array {
     if (this.#registers !== undefined) return this.#registers
     const registers = new Uint8Array(REGISTERS)
-    for (const hash of this.#hashes ?? []) raise(registers, hash)
+    for (const hash of this.#hashes ?? []) updateRegister(registers, hash)
     this.#hashes = undefined
     return (this.#registers = registers)
   }
@@ -105,7 +105,7 @@ export class DistinctCounter {
  * Adds a hash to the registers. Its low 14 bits choose a register, which keeps the highest rank:
  * the number of leading zeros in the other 39 bits, plus one.
  */
-function raise(registers: Uint8Array, hash: number): void {
+function updateRegister(registers: Uint8Array, hash: number): void {
   const index = hash % REGISTERS
   const rest = Math.floor(hash / REGISTERS)
   const high = Math.floor(rest / 0x80000000)

@@ -4,7 +4,7 @@ import { encodeBytes } from '../../sources/read/record-json.ts'
 const MAX_COUNTED = 2000
 /** The number of bytes that are kept of a longer key. */
 const MAX_KEY_BYTES = 64
-const SHOWN = 10
+const MAX_LISTED = 10
 
 /** A key that many records have. */
 export interface FrequentKey {
@@ -29,7 +29,7 @@ interface Counted {
 /** A counter's contents as plain data, which another thread's counter can merge. */
 export interface FrequentKeyCounts {
   readonly counted: ReadonlyMap<number, Counted>
-  readonly missed: number
+  readonly maxError: number
 }
 
 /**
@@ -41,7 +41,7 @@ export interface FrequentKeyCounts {
 export class FrequentKeys {
   readonly #counted = new Map<number, Counted>()
   /** The largest amount by which a count can be below the true one. */
-  #missed = 0
+  #maxError = 0
 
   /**
    * Counts one key, which is the bytes from `start` up to `end`.
@@ -58,20 +58,20 @@ export class FrequentKeys {
     if (this.#counted.size > 2 * MAX_COUNTED) this.#lower()
   }
 
-  merge({ counted, missed }: FrequentKeyCounts): void {
+  merge({ counted, maxError }: FrequentKeyCounts): void {
     for (const [hash, { count, key }] of counted) {
       const known = this.#counted.get(hash)
       if (known === undefined) this.#counted.set(hash, { count, key })
       else known.count += count
     }
-    this.#missed += missed
+    this.#maxError += maxError
     if (this.#counted.size > 2 * MAX_COUNTED) this.#lower()
   }
 
   #lower(): void {
     const counts = Array.from(this.#counted.values(), ({ count }) => count).sort((a, b) => b - a)
     const by = counts[MAX_COUNTED] ?? 0
-    this.#missed += by
+    this.#maxError += by
     for (const [hash, each] of this.#counted) {
       each.count -= by
       if (each.count <= 0) this.#counted.delete(hash)
@@ -79,7 +79,7 @@ export class FrequentKeys {
   }
 
   state(): FrequentKeyCounts {
-    return { counted: this.#counted, missed: this.#missed }
+    return { counted: this.#counted, maxError: this.#maxError }
   }
 
   /**
@@ -88,9 +88,9 @@ export class FrequentKeys {
    */
   result(): readonly FrequentKey[] {
     return [...this.#counted.values()]
-      .filter(({ count }) => count > Math.max(1, this.#missed))
+      .filter(({ count }) => count > Math.max(1, this.#maxError))
       .sort((a, b) => b.count - a.count || Number(a.key > b.key) - Number(a.key < b.key))
-      .slice(0, SHOWN)
+      .slice(0, MAX_LISTED)
       .map(({ count, key }) => ({
         key: encodeBytes(Buffer.from(key, 'latin1'), 'utf8') ?? '',
         records: count,

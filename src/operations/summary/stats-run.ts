@@ -8,12 +8,12 @@ import type { Source } from '../../sources/locate/source.ts'
 import { besideWorkers, countedAfter, type OperationOptions } from '../../sources/operation.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
-  endOf,
+  segmentEndOffset,
   segmentsOfSource,
   type SegmentsSum,
   type SegmentSummaries,
   type SizedSegment,
-  sumEach,
+  sumEachPartition,
 } from './named-segments.ts'
 import { SumsAhead } from './stats-ahead.ts'
 import { type PartitionStats, segmentSums, StatsSums, type SummedStats } from './stats.ts'
@@ -44,8 +44,12 @@ export async function statsOf(
   const ahead = threads > 1 ? new SumsAhead({ logs, countsKeys }, threads) : undefined
   try {
     const walkOptions = ahead === undefined ? options : besideWorkers(options, ahead.tasks)
-    const { results, ...rest } = await sumEach(source, all, walkOptions, (fs, segments, planned) =>
-      sumPartition(fs, segments, new StatsSums(countsKeys), planned && ahead),
+    const { results, ...rest } = await sumEachPartition(
+      source,
+      all,
+      walkOptions,
+      (fs, segments, planned) =>
+        sumPartition(fs, segments, new StatsSums(countsKeys), planned && ahead),
     )
     return { ...rest, results: results.map(({ result, ...name }) => ({ ...name, ...result })) }
   } finally {
@@ -72,7 +76,7 @@ function* sumPartition(
     if (state !== undefined) sums.merge(state)
     else error = yield* countedAfter(bytes, segmentSums(fs, segment.log, sums))
     if (error !== undefined) errors.push(error)
-    else ends.set(segment.baseOffset, endOf(segment, sums.lastOffset))
+    else ends.set(segment.baseOffset, segmentEndOffset(segment, sums.lastOffset))
     yield (bytes += segment.size)
   }
   return { result: sums.result(), errors, ends }

@@ -153,7 +153,7 @@ export class StatsSums {
     return sums
   }
 
-  timestamps(first: bigint, last: bigint): void {
+  addTimestamps(first: bigint, last: bigint): void {
     if (first >= 0n && (this.firstTimestamp === null || first < this.firstTimestamp)) {
       this.firstTimestamp = first
     }
@@ -173,7 +173,7 @@ export class StatsSums {
     this.nullKeys += counts.nullKeys
     this.nullValues += counts.nullValues
     this.lastOffset = other.lastOffset
-    this.timestamps(other.firstTimestamp ?? -1n, other.lastTimestamp ?? -1n)
+    this.addTimestamps(other.firstTimestamp ?? -1n, other.lastTimestamp ?? -1n)
     mergeRate(this.rate, other.rate)
     mergeSizes(this.batchBytes, sizes.batchBytes)
     mergeSizes(this.recordBytes, sizes.recordBytes)
@@ -333,7 +333,7 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
   const { count, isControl, baseTimestamp } = batch
   if (count === 0) return
   const cursor = new RecordCursor(payload, count, batch.place)
-  let least = 0
+  let minTimestampDelta = 0
   let recordEnd = 0
   while (cursor.next()) {
     if (isControl) {
@@ -343,7 +343,7 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
     addSize(sums.recordBytes, cursor.sizeInBytes)
     recordEnd += cursor.sizeInBytes
     sums.headerBytes += recordEnd - cursor.headersStart
-    if (cursor.timestampDelta < least) least = cursor.timestampDelta
+    if (cursor.timestampDelta < minTimestampDelta) minTimestampDelta = cursor.timestampDelta
     const { keyStart, keyLength, valueLength } = cursor
     if (keyLength < 0) sums.nullKeys++
     else sums.addKey(payload, keyStart, keyStart + keyLength)
@@ -354,8 +354,8 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
   sums.records += count
   const { maxTimestamp } = batch
   const isAppendTime = batch.timestampType === 'LogAppendTime'
-  const first = baseTimestamp < 0n ? baseTimestamp : baseTimestamp + BigInt(least)
-  sums.timestamps(isAppendTime || batch.hasDeleteHorizon ? maxTimestamp : first, maxTimestamp)
+  const first = baseTimestamp < 0n ? baseTimestamp : baseTimestamp + BigInt(minTimestampDelta)
+  sums.addTimestamps(isAppendTime || batch.hasDeleteHorizon ? maxTimestamp : first, maxTimestamp)
 }
 
 /** Adds the messages of a batch of magic 0 or 1, and returns their uncompressed size. */
@@ -371,7 +371,7 @@ function addLegacyRecords(sums: StatsSums, batch: LegacyBatch): number {
     else sums.addKey(key, 0, key.length)
     if (value === null) sums.nullValues++
     else addSize(sums.valueBytes, value.length)
-    sums.timestamps(timestamp, timestamp)
+    sums.addTimestamps(timestamp, timestamp)
   }
   return bytes
 }

@@ -4,21 +4,21 @@
  */
 import { basename, dirname } from 'node:path'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { MetadataChoice } from '../../sources/locate/metadata-choice.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { type ClusterMetadata, metadataOfRoot, type MetadataCopySummary } from './metadata.ts'
+import { type ClusterMetadata, metadataOfNode, type MetadataCopySummary } from './metadata.ts'
 import {
   clusterIdOf,
-  copiesIn,
-  unseenNotes,
+  metadataCopiesIn,
+  absentCopyNotes,
   withCopiesBelow,
 } from '../../sources/locate/metadata-copies.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   readFirstSegments,
-  readLoneSnapshot,
+  readStandaloneSnapshot,
 } from '../../internal-topics/metadata/log.ts'
 import { parseSnapshotName } from '../../internal-topics/metadata/snapshot-files.ts'
 import { dumpTarget } from '../../sources/locate/file-target.ts'
@@ -40,7 +40,7 @@ export function storedMetadata(given: Source): ClusterMetadata {
   const file = named.find((found) => found.kind === 'file')
   if (file !== undefined) return metadataOfFile(file, given)
   const choice = new MetadataChoice(
-    copiesIn(source),
+    metadataCopiesIn(source),
     named.filter((found) => found.kind === 'data-root'),
   )
   const { copies, log } = choice
@@ -48,10 +48,10 @@ export function storedMetadata(given: Source): ClusterMetadata {
   const clusterId = clusterIdOf(choice, 'run the command once for each cluster') ?? null
   const error = best?.contents.error
   if (error !== undefined && (log === undefined || copies.length === 1)) throw choice.loss ?? error
-  if (best === undefined || log === undefined) return metadataOfRoot(source.node())
-  const unseen = copies.length > 1 ? unseenNotes(choice) : []
+  if (best === undefined || log === undefined) return metadataOfNode(source.node())
+  const unseen = copies.length > 1 ? absentCopyNotes(choice) : []
   for (const text of [...choice.notes, ...unseen]) source.note(text)
-  if (isOfZooKeeper(fs, dirname(best.path.dir), log.state))
+  if (usesZooKeeper(fs, dirname(best.path.dir), log.state))
     source.note(
       'ZooKeeper has the metadata of this broker; this log comes from a migration to KRaft, and is outdated if that was rolled back',
     )
@@ -70,9 +70,9 @@ export function storedMetadata(given: Source): ClusterMetadata {
  * copy of the metadata log.
  */
 function isSegments(found: ResolvedPath): boolean {
-  if (found.kind === 'file') return dumpTarget(found.shown)?.kind === 'log'
+  if (found.kind === 'file') return dumpTarget(found.displayPath)?.kind === 'log'
   if (found.kind !== 'partition' || !found.origin.isJoined) return false
-  return found.name !== METADATA_FOLDER && topicIdIn(found.fs, found.dir) === undefined
+  return found.name !== METADATA_DIR_NAME && topicIdIn(found.fs, found.dir) === undefined
 }
 
 function metadataOfSegments(given: Source): ClusterMetadata {
@@ -88,7 +88,7 @@ function metadataOfSegments(given: Source): ClusterMetadata {
   if (only === undefined || others.length > 0)
     throw refusal('the files are not the segments of one log')
   const { fs, dir, name } = only.partition
-  if (name !== METADATA_FOLDER && findDecoders(only)?.includes('metadata') !== true)
+  if (name !== METADATA_DIR_NAME && findDecoders(only)?.includes('metadata') !== true)
     throw refusal(`${file} does not begin with records of the metadata log`)
   const segments = only.segment === undefined ? segmentBases(fs, dir) : [only.segment]
   if (segments[0] !== 0n)
@@ -107,27 +107,30 @@ function metadataOfSegments(given: Source): ClusterMetadata {
   return { clusterId: null, leaderId: null, end, state, newerRecords, stored }
 }
 
-function metadataOfFile({ shown }: FilePath, source: Source): ClusterMetadata {
-  const isSnapshot = dumpTarget(shown)?.kind === 'kraft-snapshot'
+function metadataOfFile({ displayPath }: FilePath, source: Source): ClusterMetadata {
+  const isSnapshot = dumpTarget(displayPath)?.kind === 'kraft-snapshot'
   if (!isSnapshot || source.paths.length > 1) {
     const why = isSnapshot
       ? 'can only be read by itself'
       : 'is not a log directory or a snapshot of the metadata'
-    throw new InvalidArgumentError(`${shown} ${why}`, {
-      file: shown,
+    throw new InvalidArgumentError(`${displayPath} ${why}`, {
+      file: displayPath,
       hint: 'name log directories, copies of __cluster_metadata-0, or its first segments or one .checkpoint file',
     })
   }
-  const snapshot = readLoneSnapshot(source.fs, shown)
+  const snapshot = readStandaloneSnapshot(source.fs, displayPath)
   const { state, newerRecords } = snapshot
-  const end = parseSnapshotName(basename(source.shown(shown))) ?? { offset: -1n, epoch: -1 }
+  const end = parseSnapshotName(basename(source.toDisplayText(displayPath))) ?? {
+    offset: -1n,
+    epoch: -1,
+  }
   const stored = { quorum: quorumOf(snapshot), copies: [] }
   return { clusterId: null, leaderId: null, end, state, newerRecords, stored }
 }
 
 function summariesOf({ copies, conflicts }: MetadataChoice, source: Source): MetadataCopySummary[] {
   return copies.map((copy) => ({
-    path: source.shown(copy.path.shown),
+    path: source.toDisplayText(copy.path.displayPath),
     nodeId: copy.meta?.nodeId ?? null,
     lastEpoch: copy.lastEpoch,
     endOffset: copy.endOffset,

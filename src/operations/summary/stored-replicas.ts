@@ -12,11 +12,11 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { NodePaths } from '../../sources/locate/nodes.ts'
 import {
-  type DataRootPath,
+  type LogDirPath,
   type PartitionPath,
   sideFilesOf,
 } from '../../sources/locate/resolve-path.ts'
-import type { Replica } from '../../sources/locate/replicas.ts'
+import type { RankedReplica } from '../../sources/locate/replicas.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { usedSizesOf } from '../../sources/locate/used-sizes.ts'
 import {
@@ -24,13 +24,13 @@ import {
   MIRROR_NAME,
   offsetOfFileName,
   originOf,
-  parsePartitionFolder,
+  parsePartitionDir,
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
-import type { Obstacle } from './omissions.ts'
+import type { MeasuringObstacle } from './omissions.ts'
 import type {
-  Assignment,
+  ReplicaAssignment,
   ReplicaSizes,
   SizedBroker,
   SizedLogDir,
@@ -54,7 +54,7 @@ export interface MeasureOptions {
    * The replicas of a cluster that the caller has ranked. Their topic ids and sizes are known from
    * that, and are not read again.
    */
-  readonly ranked?: readonly Replica[] | undefined
+  readonly ranked?: readonly RankedReplica[] | undefined
 }
 
 /** The named log directories of one broker. */
@@ -62,7 +62,7 @@ interface NamedBroker extends NodePaths {
   readonly id: number | null
 }
 
-const NOT_NAMED: Obstacle = {
+const NOT_NAMED: MeasuringObstacle = {
   reason: 'none of its log directories was named',
   pluralReason: 'none of their log directories was named',
 }
@@ -80,7 +80,7 @@ export function* measureReplicas(
   const { named, guesses, isMirror } = namedBrokersOf(source, layout)
   const state = isMirror ? undefined : layout.metadata.found?.state
   const all = [...(state?.topics.values() ?? [])].flatMap(({ name: topic, partitions }) =>
-    Array.from(partitions, ([partition, { replicas, leader }]): Assignment => {
+    Array.from(partitions, ([partition, { replicas, leader }]): ReplicaAssignment => {
       return { topic, partition, replicas, leader }
     }),
   )
@@ -99,23 +99,23 @@ export function* measureReplicas(
   const brokers: SizedBroker[] = []
   const unreported: PartitionPath[] = []
   let done = 0
-  for (const { id, node, roots } of named) {
+  for (const { id, node, logDirs: logDirPaths } of named) {
     const logDirs: SizedLogDir[] = []
-    const obstacles = isMirror ? [] : unnamedDirectoriesOf(node, roots)
-    for (const root of roots.filter((each) => !isOnlyForMetadata(each, layout, ids))) {
+    const obstacles = isMirror ? [] : unnamedDirectoriesOf(node, logDirPaths)
+    for (const logDir of logDirPaths.filter((each) => !isOnlyForMetadata(each, layout, ids))) {
       const replicas: SizedReplica[] = []
-      for (const path of root.partitions) {
+      for (const path of logDir.partitions) {
         const { topic, partition, name, dir } = path
         if (topic === METADATA_TOPIC || !isWanted(path)) continue
-        const suffix = parsePartitionFolder(name)?.suffix
+        const suffix = parsePartitionDir(name)?.suffix
         const isFuture = suffix === '-future'
         if (suffix !== undefined && !isFuture) unreported.push(path)
         else if (!isMirror && node.isStray(path, () => topicIdOf(path))) unreported.push(path)
-        else if (path.denial !== undefined)
+        else if (path.listingError !== undefined)
           obstacles.push({
-            part: path.shown,
-            reason: systemErrorReason(path.denial.cause),
-            cause: path.denial,
+            part: path.displayPath,
+            reason: systemErrorReason(path.listingError.cause),
+            cause: path.listingError,
           })
         else if (path.hasLog) {
           const bytes = knownBytesOf(dir) ?? replicaBytesOf(path, node)
@@ -125,7 +125,7 @@ export function* measureReplicas(
       }
       // The disk's size and free space stay null, because this directory may be a copy on another
       // disk.
-      const path = source.shown(root.shown)
+      const path = source.toDisplayText(logDir.displayPath)
       logDirs.push({ path, error: null, replicas, totalBytes: null, usableBytes: null })
     }
     if (logDirs.length > 0) brokers.push({ id, logDirs, obstacles })
@@ -155,39 +155,42 @@ function namedBrokersOf(
 ): { named: readonly NamedBroker[]; guesses: readonly string[]; isMirror: boolean } {
   const { cluster, fs } = source
   const guesses: string[] = []
-  const hasId = ({ node }: DataRootPath): boolean => node.nodeId !== undefined
-  const pathsOf = (roots: readonly DataRootPath[]): string =>
-    namesText(roots.map(({ shown }) => shellQuoted(shown)))
+  const hasId = ({ node }: LogDirPath): boolean => node.nodeId !== undefined
+  const pathsOf = (logDirPaths: readonly LogDirPath[]): string =>
+    namesText(logDirPaths.map(({ displayPath }) => shellQuoted(displayPath)))
   if (cluster === undefined) {
-    const { roots, node } = source.node()
-    const isMirror = roots.some(({ dir }) => fs.exists(join(dir, MIRROR_NAME)))
+    const { logDirs: logDirPaths, node } = source.node()
+    const isMirror = logDirPaths.some(({ dir }) => fs.exists(join(dir, MIRROR_NAME)))
     const id = isMirror ? null : (node.nodeId ?? null)
-    const others = roots.filter((root) => !hasId(root))
+    const others = logDirPaths.filter((logDir) => !hasId(logDir))
     if (isMirror)
-      guesses.push(`${pathsOf(roots)} is a mirror's copy, and does not show what any broker holds`)
-    else if (id === null) guesses.push(`no meta.properties names the broker of ${pathsOf(roots)}`)
+      guesses.push(
+        `${pathsOf(logDirPaths)} is a mirror's copy, and does not show what any broker holds`,
+      )
+    else if (id === null)
+      guesses.push(`no meta.properties names the broker of ${pathsOf(logDirPaths)}`)
     else if (others.length > 0)
       guesses.push(`no meta.properties names the broker of ${pathsOf(others)}; ${id} is assumed`)
-    return { named: [{ id, roots, node }], guesses, isMirror }
+    return { named: [{ id, logDirs: logDirPaths, node }], guesses, isMirror }
   }
   const named: NamedBroker[] = []
-  const add = (id: number | null, roots: readonly DataRootPath[]): void => {
-    const dirs = roots.map(({ dir }) => dir)
-    named.push({ id, roots, node: new NodeInCluster(dirs, layout) })
+  const add = (id: number | null, logDirPaths: readonly LogDirPath[]): void => {
+    const dirs = logDirPaths.map(({ dir }) => dir)
+    named.push({ id, logDirs: logDirPaths, node: new NodeInCluster(dirs, layout) })
   }
-  for (const { roots, node } of cluster.nodes) {
-    const own = roots.filter(hasId)
+  for (const { logDirs: logDirPaths, node } of cluster.nodes) {
+    const own = logDirPaths.filter(hasId)
     const id = node.nodeId
     if (id === undefined) continue
     if (named.some((each) => each.id === id))
       guesses.push(`${pathsOf(own)} is taken for a copy of broker ${id}, and is not counted`)
     else add(id, own)
   }
-  for (const root of cluster.roots.filter((each) => !hasId(each))) {
+  for (const logDir of cluster.logDirs.filter((each) => !hasId(each))) {
     guesses.push(
-      `no meta.properties names the broker of ${pathsOf([root])}; its replicas are assumed to be those that other directories lack`,
+      `no meta.properties names the broker of ${pathsOf([logDir])}; its replicas are assumed to be those that other directories lack`,
     )
-    add(null, [root])
+    add(null, [logDir])
   }
   return { named, guesses, isMirror: false }
 }
@@ -197,7 +200,7 @@ function namedBrokersOf(
  * `log.dirs`.
  */
 function isOnlyForMetadata(
-  { dir, partitions, node: { nodeId, fs } }: DataRootPath,
+  { dir, partitions, node: { nodeId, fs } }: LogDirPath,
   layout: NodeLayout,
   brokerIds: ReadonlySet<number>,
 ): boolean {
@@ -215,11 +218,14 @@ function isOnlyForMetadata(
  * Returns an obstacle if the broker has log directories that were not named. There is none for a
  * replaced disk, because then as many directories were named as are registered.
  */
-function unnamedDirectoriesOf(node: NodeLayout, roots: readonly DataRootPath[]): Obstacle[] {
+function unnamedDirectoriesOf(
+  node: NodeLayout,
+  logDirPaths: readonly LogDirPath[],
+): MeasuringObstacle[] {
   if (!node.hasOtherDirectories) return []
   const near = node.nearbyDirectories.map((path) => shellQuoted(path))
   const registered = node.metadata.found?.state.brokers.get(node.nodeId ?? -1)?.logDirs ?? []
-  const count = Math.max(near.length, registered.length - roots.length)
+  const count = Math.max(near.length, registered.length - logDirPaths.length)
   if (count === 0) return []
   const what = count === 1 ? 'a log directory' : `${count} log directories`
   const which =

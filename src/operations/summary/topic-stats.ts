@@ -2,7 +2,7 @@ import { COMPRESSION_TYPES, type CompressionType } from '../../records/compressi
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
-import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
+import { parsePartitionDir, topicIdIn } from '../../storage/index.ts'
 import { segmentsOfSource, type SegmentSummaries } from './named-segments.ts'
 import { statsOf, type StatsOptions } from './stats-run.ts'
 import { type CodecShare, type PartitionStats, ratioOf } from './stats.ts'
@@ -43,7 +43,7 @@ export async function topicStatsOf(
   const { results, errors } = await statsOf(source, { ...options, countsKeys: false }, all)
   const byTopic = Map.groupBy(
     results,
-    ({ partition }) => parsePartitionFolder(partition)?.topic ?? partition,
+    ({ partition }) => parsePartitionDir(partition)?.topic ?? partition,
   )
   const topics = Array.from(byTopic, ([topic, partitions]) => summed(topic, partitions))
   topics.sort((a, b) => b.bytes - a.bytes || (a.topic < b.topic ? -1 : 1))

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { type Log, parseLogConfig } from '../../storage/index.ts'
@@ -27,7 +27,7 @@ import { addRate, newRate, type RateSums } from './stats-rate.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { omissionOf, type Omissions, readOrOmit } from '../../sources/omission.ts'
-import { notedNodeOf, survey } from '../../sources/locate/survey.ts'
+import { surveyedNodeOf, survey } from '../../sources/locate/survey.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -77,7 +77,7 @@ export interface ListedTopic extends Omit<ReplicatedTopic, 'bytes' | 'segments'>
   readonly recordsAreEstimated?: true
 }
 
-export interface TopicsOfRoot {
+export interface NodeTopics {
   readonly topics: readonly TopicSummary[]
   /** The errors for what could not be read. The rows cover the rest. */
   readonly errors: readonly KafkatsError[]
@@ -103,10 +103,10 @@ export async function listTopics(
 ): Promise<{ readonly topics: readonly ReplicatedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false, onNote } = options
   const isAll = source.topics === undefined
-  notedNodeOf(source)
+  surveyedNodeOf(source)
   survey(source, isAll ? 'logs' : 'partitions')
   const knownBytes = new Map<string, number>()
-  const walk = topicsOf(source.chosenNode(), {
+  const walk = summarizeTopics(source.chosenNode(), {
     count: !fast,
     internal: internal || !isAll,
     omissions: source.omissions,
@@ -115,7 +115,8 @@ export async function listTopics(
   if (!fast)
     source
       .lostLogs(
-        (each) => isChosen(source, each) && (internal || !isAll || !isKafkasOwn(each.topic)),
+        (each) =>
+          isChosen(source, each) && (internal || !isAll || !isKafkaInternalTopic(each.topic)),
       )
       .forEach(source.omissions.add)
   const found = await walkToEnd(walk, options)
@@ -129,7 +130,7 @@ export async function listTopics(
   const { sizeOf, notes } = sumByTopic(stored)
   const guesses = source.cluster === undefined ? [] : stored.guesses
   for (const text of [...(isAll ? found.notes : []), ...guesses, ...notes])
-    onNote?.(source.shown(text))
+    onNote?.(source.toDisplayText(text))
   for (const error of found.errors) source.omissions.add(omissionOf(error))
   const topics = found.topics.map((each) => ({ ...each, ...sizeOf(each.topic) }))
   return { topics, leftOut: found.leftOut }
@@ -175,16 +176,16 @@ interface CountOptions {
  * Returns a row for each topic that has partitions in a node's log directories, sorted by name.
  * Yields the number of bytes of logs read so far.
  */
-export function* topicsOf(
+export function* summarizeTopics(
   named: NodePaths,
   options: CountOptions,
-): Generator<number, TopicsOfRoot, void> {
+): Generator<number, NodeTopics, void> {
   const { found, error } = named.node.metadata
   const errors = error === undefined ? [] : [error]
   const byTopic = new Map<string, PartitionPath[]>()
   const leftOut = new Set<string>()
   for (const partition of livePartitions(named)) {
-    if (isKafkasOwn(partition.topic) && !options.internal) {
+    if (isKafkaInternalTopic(partition.topic) && !options.internal) {
       leftOut.add(partition.topic)
       continue
     }
@@ -197,7 +198,7 @@ export function* topicsOf(
   const notes = [...placementNotes(named.node)]
   for (const [topic, partitions] of byTopic) {
     const all: PartitionSums[] = []
-    const left: PartitionPath[] = []
+    const remaining: PartitionPath[] = []
     for (const partition of partitions) {
       try {
         const walk = walkOnListing(
@@ -221,10 +222,10 @@ export function* topicsOf(
         if (!(problem instanceof KafkatsError)) throw problem
         errors.push(problem)
       }
-      left.push(partition)
+      remaining.push(partition)
     }
-    if (left.length > 0)
-      topics.push(summaryOf(topic, left, all, { image: found?.image, ...options }))
+    if (remaining.length > 0)
+      topics.push(summaryOf(topic, remaining, all, { image: found?.image, ...options }))
   }
   return { topics, errors, leftOut: leftOut.size, notes }
 }
@@ -320,8 +321,8 @@ function summaryOf(
   )
   return {
     topic,
-    topicId: known?.topicId ?? idInFolders(partitions),
-    internal: isKafkasOwn(topic),
+    topicId: known?.topicId ?? topicIdOfPartitions(partitions),
+    internal: isKafkaInternalTopic(topic),
     partitions: partitions.length,
     partitionsOfCluster: known?.partitions.length ?? null,
     records: count ? BigInt(total('records')) : null,
@@ -336,7 +337,7 @@ function summaryOf(
 }
 
 /** Returns the first topic id that can be read in the partition directories, or null. */
-function idInFolders(partitions: readonly PartitionPath[]): string | null {
+function topicIdOfPartitions(partitions: readonly PartitionPath[]): string | null {
   for (const partition of partitions) {
     const { topicId } = sideFilesOf(partition)
     if (topicId !== undefined) return topicId

@@ -4,7 +4,7 @@
  */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
+import { livePartitions, requireResolvedLogDir } from '../../sources/locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
 import { transactionalIdsOf } from './transactional-ids.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
@@ -28,13 +28,13 @@ export interface CoordinatorView {
  */
 export function coordinatorViews(
   fs: FileSystem,
-  { root, node, topic, partition }: PartitionPath,
+  { logDir, node, topic, partition }: PartitionPath,
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
-  if (root === undefined || open.length === 0) return undefined
+  if (logDir === undefined || open.length === 0) return undefined
   // A damaged partition of the coordinator is skipped, because the transactions can be listed
   // without it.
-  const read = coordinatorPartitions(fs, root, node)
+  const read = coordinatorPartitions(fs, logDir, node)
     .map((each) => ifIntact(() => transactionalIdsOf(each)))
     .filter((ids) => ids !== undefined)
   if (read.length === 0) return undefined
@@ -50,15 +50,15 @@ export function coordinatorViews(
 
 function coordinatorPartitions(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   node: PartitionPath['node'],
 ): readonly PartitionPath[] {
   if (node instanceof ClusterLayout) {
     const best = node.bestOf(TRANSACTIONS_TOPIC).map((dir) => resolvePath(dir, fs))
     return best.filter((found) => found.kind === 'partition')
   }
-  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) =>
-    needDataRoot(resolvePath(dir, fs)),
+  const logDirs = [logDir, ...(node?.nearbyDirectories ?? [])].map((dir) =>
+    requireResolvedLogDir(resolvePath(dir, fs)),
   )
-  return livePartitions({ roots }).filter((each) => each.topic === TRANSACTIONS_TOPIC)
+  return livePartitions({ logDirs }).filter((each) => each.topic === TRANSACTIONS_TOPIC)
 }

@@ -87,7 +87,7 @@ export function* readTransactions(
   for (const event of walker) {
     if (event.kind === 'damage') throw event.error
     if (event.kind === 'gap') gaps.push(event)
-    if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.root))
+    if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.logDir))
       tornTail = event.error
     if (event.kind !== 'batch') continue
     bytes += event.batch.sizeInBytes
@@ -103,7 +103,7 @@ export class TransactionSums {
   readonly #partition: PartitionPath
   readonly #onCompleted: (transaction: CompletedTransaction) => void
   readonly #outcomes: TransactionOutcomes
-  #knownState: State | undefined
+  #knownState: LogEndState | undefined
   #unreplicated: CompletedTransaction | undefined
 
   /** @param state the state at the log's end. By default it is read when it is first needed. */
@@ -111,7 +111,7 @@ export class TransactionSums {
     fs: FileSystem,
     partition: PartitionPath,
     onCompleted: (transaction: CompletedTransaction) => void,
-    state?: State,
+    state?: LogEndState,
   ) {
     this.#fs = fs
     this.#partition = partition
@@ -122,7 +122,7 @@ export class TransactionSums {
     })
   }
 
-  get #state(): State {
+  get #state(): LogEndState {
     return (this.#knownState ??= inspectState(this.#partition).result)
   }
 
@@ -146,7 +146,7 @@ export class TransactionSums {
 
   overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
     const [partition, state] = [this.#partition, this.#state]
-    const { lastStableOffset, holder = heldBy(this.#unreplicated) } = state
+    const { lastStableOffset, holder = unreplicatedHolder(this.#unreplicated) } = state
     const views = coordinatorViews(unlisted(this.#fs), partition, state.open)
     const markers =
       state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
@@ -164,7 +164,7 @@ export class TransactionSums {
  * Returns the offset of each open transaction's marker, by producer id. Markers that a running
  * broker has appended since the state was read do not count.
  */
-function markersOf(log: Log, { open, logEndOffset }: State): Map<bigint, bigint | undefined> {
+function markersOf(log: Log, { open, logEndOffset }: LogEndState): Map<bigint, bigint | undefined> {
   const traces = traceTransactions(log.segments, open, logEndOffset)
   return new Map(traces.map(({ producerId, markerOffset }) => [producerId, markerOffset]))
 }
@@ -198,7 +198,7 @@ export function* lastTransactions(
  * A partition's open transactions and last stable offset, as the producer state gives them without
  * a walk over the log.
  */
-export interface TransactionState extends Pick<
+export interface PartitionTransactionState extends Pick<
   TransactionOverview,
   'lastStableOffset' | 'open' | 'holder'
 > {
@@ -206,34 +206,37 @@ export interface TransactionState extends Pick<
   readonly hasCompleted: boolean
 }
 
-export function transactionState(partition: PartitionPath): Inspected<TransactionState> {
+export function transactionState(partition: PartitionPath): Inspected<PartitionTransactionState> {
   const { result, damage } = inspectState(partition)
-  const { lastStableOffset, open, holder = heldBy(undefined), hasCompleted } = result
+  const { lastStableOffset, open, holder = unreplicatedHolder(undefined), hasCompleted } = result
   return { result: { lastStableOffset, open, holder, hasCompleted }, damage }
 }
 
-function heldBy(transaction: CompletedTransaction | undefined): StableOffsetHolder {
+function unreplicatedHolder(transaction: CompletedTransaction | undefined): StableOffsetHolder {
   return { kind: 'unreplicated', transaction }
 }
 
-interface State extends Pick<TransactionState, 'hasCompleted' | 'lastStableOffset' | 'open'> {
+interface LogEndState extends Pick<
+  PartitionTransactionState,
+  'hasCompleted' | 'lastStableOffset' | 'open'
+> {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
   /** The holder of the last stable offset, or undefined if only a walk over the log can find it. */
   readonly holder: StableOffsetHolder | undefined
 }
 
-function inspectState(partition: PartitionPath): Inspected<State> {
+function inspectState(partition: PartitionPath): Inspected<LogEndState> {
   return inspectToEnd(partition, (log) => {
     // A running broker checkpoints the high watermark only every few seconds, so it is taken to be
     // at the log end.
-    const isRunning = hasLiveWriter(partition.fs, partition.dir, partition.root)
+    const isRunning = hasLiveWriter(partition.fs, partition.dir, partition.logDir)
     if (isRunning) log.updateHighWatermark(log.logEndOffset)
     return stateOf(log)
   })
 }
 
-function stateOf(log: Log): State {
+function stateOf(log: Log): LogEndState {
   const { producerState, logStartOffset, logEndOffset, lastStableOffset } = log
   const open = producerState.ongoingTransactions().map(({ producerId, firstOffset }) => {
     const entry = producerState.producer(producerId)

@@ -3,7 +3,7 @@
  * hold only transaction markers and aborted records.
  */
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { outcomeOf } from '../../sources/outcomes/open-transactions.ts'
+import { markerOutcomeOf } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
 /** The contents of a range of offsets from which a `read_committed` consumer gets nothing. */
@@ -21,7 +21,7 @@ const MAX_BATCHES = 1000
  *
  * Throws KafkatsError for a segment that cannot be opened.
  */
-export function withoutRecords(
+export function findEmptyLagReason(
   { fs, dir }: PartitionPath,
   { startOffset, endOffset }: { readonly startOffset: bigint; readonly endOffset: bigint },
 ): WithoutRecords | null {
@@ -43,7 +43,7 @@ export function withoutRecords(
       if (event.kind !== 'batch') return null
       const { batch } = event
       if (batch.isControl) {
-        const isAbort = outcomeOf(walk.whole(batch)) === 'abort'
+        const isAbort = markerOutcomeOf(walk.whole(batch)) === 'abort'
         if (undecided.delete(batch.producerId) && !isAbort) return null
       } else if (batch.count !== 0) {
         if (!batch.isTransactional) return null

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import type { Task } from '../../base/platform/work-ahead.ts'
-import { FindingReporter, isAtLeast, type UnprovenFinding } from '../../sources/finding.ts'
-import { resultOf } from '../../sources/operation.ts'
+import { FindingReporter, isAtLeast, type FindingWithCure } from '../../sources/finding.ts'
+import { walkToEndSync } from '../../sources/operation.ts'
 import { PartitionListing } from '../../sources/scan/partition-listing.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import {
@@ -23,16 +23,16 @@ const FINDING_BYTES = 1500
  * The totals of a verified partition and all its findings in order. It is plain data, so that a
  * worker can send it.
  */
-export interface PartitionOutcome {
+export interface VerifiedPartition {
   readonly report: PartitionReport
-  readonly findings: readonly UnprovenFinding[]
+  readonly findings: readonly FindingWithCure[]
 }
 
 /**
  * Returns a key that lists the code and place of every warning and error, or undefined if there is
  * none. Two walks that found the same faults have the same key.
  */
-export function faultOf({ findings }: PartitionOutcome): string | undefined {
+export function faultKeyOf({ findings }: VerifiedPartition): string | undefined {
   const wrong = findings
     .map(({ finding }) => finding)
     .filter(({ severity }) => isAtLeast(severity, 'warning'))
@@ -47,23 +47,23 @@ export interface VerifyAhead extends SegmentsAhead {
    * Waits for a worker's result for a partition, and yields its progress in bytes meanwhile.
    * Returns undefined if the main walk must verify the partition itself.
    */
-  partition(dir: string): Generator<number, PartitionOutcome | undefined, void>
+  partition(dir: string): Generator<number, VerifiedPartition | undefined, void>
 }
 
 /**
  * Returns the task with which a worker verifies the partition at an index. The task has no result
  * if a broker has changed the partition meanwhile, which leaves it to the main walk.
  */
-export function partitionChecker(partitions: readonly PartitionTask[]): Task<PartitionOutcome> {
+export function partitionChecker(partitions: readonly PartitionTask[]): Task<VerifiedPartition> {
   return (index, onProgress) => {
     const task = partitions[index]
     assert(task !== undefined)
     const listing = new PartitionListing(diskFileSystem, task.dir)
-    const findings: UnprovenFinding[] = []
+    const findings: FindingWithCure[] = []
     const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
-    const report = resultOf(verifyPartition(listing, task, reporter), onProgress)
+    const report = walkToEndSync(verifyPartition(listing, task, reporter), onProgress)
     const outcome = { report, findings }
-    const isOutdated = faultOf(outcome) === undefined ? listing.isOutdated : listing.hasChanged()
+    const isOutdated = faultKeyOf(outcome) === undefined ? listing.isOutdated : listing.hasChanged()
     return { result: isOutdated ? undefined : outcome, bytes: findings.length * FINDING_BYTES }
   }
 }

@@ -4,12 +4,16 @@
  * the remote objects that such a walk does not see, and rewrites findings to name the objects.
  */
 import { resolve } from 'node:path'
-import { segmentsOf } from '../../sources/tiered/bucket.ts'
+import { remoteSegmentsOf } from '../../sources/tiered/bucket.ts'
 import { validEnd } from '../../sources/tiered/chain.ts'
 import type { PartitionView } from '../../sources/tiered/partition-view.ts'
-import { damageOf, type PlacedSegment, RemoteGapError } from '../../sources/tiered/remote-log.ts'
+import {
+  remoteSegmentDamage,
+  type PlacedSegment,
+  RemoteGapError,
+} from '../../sources/tiered/remote-log.ts'
 import type { RemoteSegment } from '../../sources/tiered/remote-segment.ts'
-import { segmentFiles, withDirectory } from '../../sources/tiered/segment-files.ts'
+import { remoteSegmentFiles, withDirectory } from '../../sources/tiered/segment-files.ts'
 import { REQUESTS_AT_ONCE } from '../../sources/objects/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import type { TieredPartitions } from '../../sources/mount/tiered-partitions.ts'
@@ -25,13 +29,13 @@ export interface BucketCheckOptions {
 export interface BucketChecks {
   verify(options: BucketCheckOptions): Generator<number, void, void>
   /** Returns the finding with the names that the user knows, in place of the mounted paths. */
-  shown(finding: Finding): Finding
+  forDisplay(finding: Finding): Finding
 }
 
 export function bucketChecks(mounted: MountedPaths): BucketChecks {
   return {
     verify: (options) => verifyBuckets(mounted, options),
-    shown: (finding) => findingOfObject(mounted, finding),
+    forDisplay: (finding) => findingOfObject(mounted, finding),
   }
 }
 
@@ -53,8 +57,8 @@ function* verifyBuckets(
     const placed = new Map(candidates.map((each) => [each.remote, each]))
     const linkEnds = new Map(links.map(({ segment, endOffset }) => [segment?.remote, endOffset]))
     for (const [i, segment] of segments.entries()) {
-      for (const ahead of segments.slice(i, i + REQUESTS_AT_ONCE))
-        if (ahead.isComplete) ahead.prefetch()
+      for (const upcoming of segments.slice(i, i + REQUESTS_AT_ONCE))
+        if (upcoming.isComplete) upcoming.prefetch()
       const linkEnd = linkEnds.get(segment)
       const why = linkEnd === undefined ? whyUnused(view, segment, placed.get(segment)) : undefined
       if (why !== undefined) {
@@ -65,13 +69,13 @@ function* verifyBuckets(
         )
         continue
       }
-      const error = damageOf(segment)
+      const error = remoteSegmentDamage(segment)
       if (error !== undefined) damage.set(error.message, error)
       else if (linkEnd !== segment.facts().lastOffset + 1n)
         yield* verifyAlone(segment, dir, options)
     }
   }
-  for (const joined of mounted.joinedRoots) reportOtherTopics(mounted, joined, reporter)
+  for (const joined of mounted.joinedLogDirs) reportOtherTopics(mounted, joined, reporter)
   for (const file of mounted.links) {
     const hint = 'create the archive with "tar -h", which stores what links lead to'
     reporter.report('N5-not-followed', { file }, 'it is a symbolic link', hint)
@@ -138,13 +142,13 @@ function* verifyAlone(
   { deep, onFinding }: BucketCheckOptions,
 ): Generator<number, void, void> {
   const dir = resolve(partitionDir)
-  const files = segmentFiles(segment)
+  const files = remoteSegmentFiles(segment)
   const reporter = new FindingReporter(({ hint: _, ...finding }) => {
     const object = files.get(finding.file.slice(dir.length + 1))?.object
     if (object !== undefined && isAtLeast(finding.severity, 'warning'))
       onFinding({ ...finding, file: object })
   })
-  const task = { dir, deep, root: undefined, onlySegment: segment.baseOffset }
+  const task = { dir, deep, logDir: undefined, onlySegment: segment.baseOffset }
   const walk = verifyPartition(withDirectory(dir, files), task, reporter)
   while (walk.next().done !== true) yield 0
 }
@@ -162,7 +166,10 @@ function reportOtherTopics(
   if (remote === undefined || known.size === 0) return
   for (const topicId of remote.topicIds.filter((id) => !known.has(id))) {
     const partitions = remote.partitionsOfId(topicId)
-    const bytes = segmentsOf(partitions).reduce((sum, { storedBytes }) => sum + storedBytes, 0)
+    const bytes = remoteSegmentsOf(partitions).reduce(
+      (sum, { storedBytes }) => sum + storedBytes,
+      0,
+    )
     const [first] = partitions
     if (first === undefined || bytes === 0) continue
     const message = `the metadata log has no topic of the id ${topicId}, which was deleted or is of another cluster; its objects have ${bytes} bytes`

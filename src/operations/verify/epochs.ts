@@ -15,7 +15,7 @@ import {
   type FindingReporter,
   RECOVER,
   REINDEX,
-  reportDenied,
+  reportIfUnreadable,
 } from '../../sources/finding.ts'
 import type { SoundBatch } from './log.ts'
 
@@ -49,7 +49,7 @@ export class EpochCheck {
    * The epoch that was last reported as a mismatch, so that a run of such batches is reported once.
    */
   #lastWrong: number | undefined
-  #seen = false
+  #hasSeenEpoch = false
 
   constructor(fileSystem: FileSystem, path: string, reporter: FindingReporter) {
     this.#path = path
@@ -57,10 +57,10 @@ export class EpochCheck {
     this.#isMissing = !fileSystem.exists(path)
     if (this.#isMissing) return
     try {
-      this.#entries = this.#rising(this.#read(fileSystem))
+      this.#entries = this.#increasingEntries(this.#read(fileSystem))
     } catch (error) {
       if (!isDataError(error)) throw error
-      if (reportDenied(reporter, path, error)) return
+      if (reportIfUnreadable(reporter, path, error)) return
       reporter.report('E1-format', { file: path }, error.message, REINDEX)
     }
   }
@@ -96,12 +96,12 @@ export class EpochCheck {
    * Returns the entries that Kafka keeps when it loads the file. An entry that does not increase
    * removes the earlier ones that it contradicts, which is reported.
    */
-  #rising(entries: readonly EpochEntry[]): readonly EpochEntry[] {
+  #increasingEntries(entries: readonly EpochEntry[]): readonly EpochEntry[] {
     const kept: EpochEntry[] = []
     for (const entry of entries) {
       for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
         if (last.epoch < entry.epoch && last.startOffset < entry.startOffset) break
-        this.#say(
+        this.#report(
           'E1-not-rising',
           `epoch ${entry.epoch} from offset ${entry.startOffset} follows epoch ${last.epoch} from ${last.startOffset}`,
         )
@@ -115,13 +115,13 @@ export class EpochCheck {
   batch({ batch, position, baseOffset, lastOffset, leaderEpoch }: SoundBatch, file: string): void {
     const epoch = leaderEpoch
     if (batch.magic < 2 || epoch < 0) return
-    this.#seen = true
+    this.#hasSeenEpoch = true
     const entries = this.#entries
     if (entries === undefined || this.#isMissing) return
     for (let next = entries[this.#current + 1]; next !== undefined;) {
       if (next.startOffset > lastOffset) break
       if (next.startOffset > baseOffset && this.#current >= 0) {
-        this.#say(
+        this.#report(
           'E3-epoch-start',
           `epoch ${next.epoch} begins at offset ${next.startOffset}, inside the batch from ${baseOffset} to ${lastOffset}`,
           next.startOffset,
@@ -151,7 +151,7 @@ export class EpochCheck {
         isDropped ? DROPPED_HINT : RECOVER_ALL,
       )
     } else {
-      this.#say(
+      this.#report(
         'E3-epoch-start',
         `epoch ${epoch} begins at offset ${listed.startOffset}, but the batch at offset ${baseOffset} already has that epoch`,
         baseOffset,
@@ -170,8 +170,8 @@ export class EpochCheck {
     readonly lastMagic: number | undefined
   }): void {
     if (this.#isMissing) {
-      if (this.#seen)
-        this.#say(
+      if (this.#hasSeenEpoch)
+        this.#report(
           'E3-checkpoint-missing',
           'the batches have leader epochs, but the file is missing',
         )
@@ -181,30 +181,30 @@ export class EpochCheck {
     const first = this.#entries?.[0]
     if (last === undefined || first === undefined) return
     if (first.startOffset > end.start && first.startOffset < end.logEndOffset) {
-      this.#say(
+      this.#report(
         'E3-starts-later',
         `the first epoch begins at offset ${first.startOffset}, but the log begins at ${end.start}`,
         first.startOffset,
       )
     }
     if (last.startOffset > end.logEndOffset) {
-      this.#say(
+      this.#report(
         'E2-start-beyond-end',
         `epoch ${last.epoch} begins at offset ${last.startOffset}, beyond the log end ${end.logEndOffset}`,
         last.startOffset,
       )
     } else if (last.startOffset === end.logEndOffset && end.logEndOffset > end.start) {
-      this.#say('E2-start-at-end', `epoch ${last.epoch} has no records yet`, last.startOffset)
+      this.#report('E2-start-at-end', `epoch ${last.epoch} has no records yet`, last.startOffset)
     }
     if (end.lastMagic !== undefined && end.lastMagic < 2) {
-      this.#say(
+      this.#report(
         'E5-older-format',
         `there are epochs, but the newest batch has magic ${end.lastMagic}`,
       )
     }
   }
 
-  #say(code: FindingCode, message: string, offset?: bigint): void {
+  #report(code: FindingCode, message: string, offset?: bigint): void {
     this.#reporter.report(code, { file: this.#path, offset }, message)
   }
 }

@@ -6,20 +6,20 @@ import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   isBackupPointer,
   type FileSuffix,
   type FileSystem,
   foreignNameReason,
   holdsLog,
-  isOfMacOs,
+  isAppleDoubleName,
   logFileName,
   offsetIndexFileName,
   offsetOfFileName,
   offsetOfPassMark,
   OWN_CHECKPOINT_NAME,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_LOCK_NAME,
   type PartitionFileKind,
   snapshotFileName,
@@ -45,7 +45,7 @@ const KNOWN_NAMES = new Set([
 ])
 
 /** The paths of a segment's files, and whether each index exists. */
-export interface SegmentFiles {
+export interface ListedSegment {
   readonly baseOffset: bigint
   readonly log: string
   readonly offsetIndex: string
@@ -59,7 +59,7 @@ export interface SegmentFiles {
 /** The segments and snapshots that a partition directory holds. */
 export interface PartitionFiles {
   /** The segments in offset order. */
-  readonly segments: readonly SegmentFiles[]
+  readonly segments: readonly ListedSegment[]
   /** The offsets of the producer snapshots, in ascending order. */
   readonly snapshots: readonly bigint[]
   /**
@@ -94,7 +94,7 @@ export function listPartition(
     readonly kind: PartitionFileKind
     readonly base: bigint
   }[] = []
-  let below: string | undefined
+  let nestedDir: string | undefined
   let macOsFiles = 0
   for (const name of fileSystem.list(dir)) {
     const path = join(dir, name)
@@ -107,17 +107,17 @@ export function listPartition(
       continue
     }
     if (stat.isDirectory && name === basename(resolve(dir)) && holdsLog(fileSystem, path)) {
-      below = path
+      nestedDir = path
       continue
     }
-    if (stat.isFile && isOfMacOs(name) && foreignNameReason(name) !== undefined) {
+    if (stat.isFile && isAppleDoubleName(name) && foreignNameReason(name) !== undefined) {
       macOsFiles++
       continue
     }
     if (stat.isDirectory || parsed === undefined) {
       const isKnown =
         KNOWN_NAMES.has(name) || isBackupPointer(name) || offsetOfPassMark(name) !== undefined
-      if (!isKnown && !(stat.isDirectory && name.startsWith(BACKUP_FOLDER_PREFIX))) {
+      if (!isKnown && !(stat.isDirectory && name.startsWith(BACKUP_DIR_PREFIX))) {
         reportUnknown(name, path, stat.isFile, reporter)
         if (stat.isDirectory) reportUnchecked(fileSystem, path, reporter)
       }
@@ -144,17 +144,17 @@ export function listPartition(
     const { kind, baseOffset } = parseFileName(name) ?? {}
     if (kind === 'log' && baseOffset !== undefined) logs.add(baseOffset)
   }
-  const isTooDeep = below !== undefined && !hasRecords(fileSystem, dir, logs)
-  if (below !== undefined) {
-    if (isTooDeep) reportTooDeep(dir, below, reporter)
+  const isTooDeep = nestedDir !== undefined && !hasRecords(fileSystem, dir, logs)
+  if (nestedDir !== undefined) {
+    if (isTooDeep) reportTooDeep(dir, nestedDir, reporter)
     else {
-      reportUnknown(basename(below), below, false, reporter)
-      reportUnchecked(fileSystem, below, reporter)
+      reportUnknown(basename(nestedDir), nestedDir, false, reporter)
+      reportUnchecked(fileSystem, nestedDir, reporter)
     }
   }
   // A broker removes the files of a deleted partition in any order, so an index without its log
   // shows no loss there.
-  const isDeleted = parsePartitionFolder(basename(resolve(dir)))?.suffix === '-delete'
+  const isDeleted = parsePartitionDir(basename(resolve(dir)))?.suffix === '-delete'
   let missing: MissingOffsets | undefined
   let isAnyGzipped: boolean | undefined
   for (const { name, kind, base } of orphans) {
@@ -162,7 +162,7 @@ export function listPartition(
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
     const isOfLost = !isDeleted && missing.isLostSegment(base)
     const isLost = isOfLost && kind === 'offset-index'
-    const gzipped = (isAnyGzipped ??= hasGzipped(missing.former.names))
+    const gzipped = (isAnyGzipped ??= hasGzipped(missing.expected.names))
       ? findGzipped({ fs: fileSystem, dir }, { from: base, to: base + 1n })
       : undefined
     const message = isLost
@@ -200,13 +200,13 @@ function hasRecords(fileSystem: FileSystem, dir: string, logs: ReadonlySet<bigin
   return [...logs].some((base) => fileSystem.stat(join(dir, logFileName(base)))?.size !== 0)
 }
 
-function reportTooDeep(dir: string, below: string, reporter: FindingReporter): void {
-  const [to, from] = [dir, below].map(shellQuoted)
+function reportTooDeep(dir: string, nestedDir: string, reporter: FindingReporter): void {
+  const [to, from] = [dir, nestedDir].map(shellQuoted)
   const command = hasWindowsShell() ? '' : `:\nmv ${from}/* ${to} && rmdir ${from}`
   reporter.report(
     'N9-folder-too-deep',
     { file: dir },
-    `the files of the partition are one directory too deep, in ${below}: a broker does not find them`,
+    `the files of the partition are one directory too deep, in ${nestedDir}: a broker does not find them`,
     `move them up, before a broker starts${command}`,
   )
 }
@@ -255,7 +255,7 @@ function segmentFiles(
   baseOffset: bigint,
   present: ReadonlyMap<string, bigint>,
   swaps: ReadonlySet<string>,
-): SegmentFiles {
+): ListedSegment {
   const isSwap = !present.has(logFileName(baseOffset))
   const suffix = isSwap ? '.swap' : ''
   const has = (name: string): boolean => (isSwap ? swaps.has(name) : present.has(name))

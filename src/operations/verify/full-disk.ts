@@ -8,19 +8,19 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { Cure, Finding } from '../../sources/finding.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { isDataRoot, looksFull } from '../../storage/index.ts'
-import { verifiedNodes } from './nodes.ts'
+import { isLogDir, looksFull } from '../../storage/index.ts'
+import { logDirsByNode } from './nodes.ts'
 
 /** The log directories of one node whose disks are full. */
 export interface FullDisk {
   /** The display paths of the log directories, as the user would write them. */
-  readonly roots: readonly string[]
+  readonly logDirs: readonly string[]
   readonly message: string
   /**
    * The arguments of the `retain` dry run that shows what can be freed. They name all log
    * directories of the node, because `retain` needs them.
    */
-  readonly retainWords: readonly string[]
+  readonly retainArguments: readonly string[]
 }
 
 /**
@@ -32,11 +32,11 @@ export function findFullDisks(source: Source): readonly FullDisk[] {
   const all = [...new Set(source.named.flatMap((found) => logDirectoryOf(source, found) ?? []))]
   const full = new Set(all.filter((dir) => looksFull(dir)))
   if (full.size === 0) return []
-  return (verifiedNodes(source) ?? [all]).flatMap((disks) => {
-    const roots = disks.filter((dir) => full.has(dir))
-    if (roots.length === 0) return []
-    const message = `the disk of ${namesText(roots)} is full, so a broker fails there, and a repair has no room for its backup`
-    return { roots, message, retainWords: ['retain', ...disks, '--dry-run'] }
+  return (logDirsByNode(source) ?? [all]).flatMap((disks) => {
+    const logDirs = disks.filter((dir) => full.has(dir))
+    if (logDirs.length === 0) return []
+    const message = `the disk of ${namesText(logDirs)} is full, so a broker fails there, and a repair has no room for its backup`
+    return { logDirs, message, retainArguments: ['retain', ...disks, '--dry-run'] }
   })
 }
 
@@ -44,8 +44,8 @@ export function findFullDisks(source: Source): readonly FullDisk[] {
 export const RETAIN_PURPOSE =
   "shows what the topics' limits free, or a limit that you give with --config"
 
-export function fullDiskHint({ retainWords }: FullDisk): string {
-  return `"kafkats ${retainWords.map(shellQuoted).join(' ')}" ${RETAIN_PURPOSE}`
+export function fullDiskHint({ retainArguments }: FullDisk): string {
+  return `"kafkats ${retainArguments.map(shellQuoted).join(' ')}" ${RETAIN_PURPOSE}`
 }
 
 /**
@@ -59,15 +59,15 @@ export function cureWithRoom(
 ): Cure | undefined {
   const hasCommand =
     cure?.by !== undefined || cure?.hintParts?.some((part) => typeof part !== 'string') === true
-  const isOnDisk = (root: string): boolean =>
-    join(resolve(file), sep).startsWith(join(resolve(root), sep))
-  return hasCommand && full.some(({ roots }) => roots.some(isOnDisk))
+  const isOnDisk = (logDir: string): boolean =>
+    join(resolve(file), sep).startsWith(join(resolve(logDir), sep))
+  return hasCommand && full.some(({ logDirs }) => logDirs.some(isOnDisk))
     ? { hint: 'free space on the disk, and then verify again' }
     : cure
 }
 
 function logDirectoryOf({ fs }: Source, found: ResolvedPath): string | undefined {
-  if (found.kind === 'data-root') return isDataRoot(fs, found.dir) ? found.shown : undefined
-  const { root, shown, name } = found.kind === 'file' ? found.partition : found
-  return root !== undefined && basename(shown) === name ? dirname(shown) : root
+  if (found.kind === 'data-root') return isLogDir(fs, found.dir) ? found.displayPath : undefined
+  const { logDir, displayPath, name } = found.kind === 'file' ? found.partition : found
+  return logDir !== undefined && basename(displayPath) === name ? dirname(displayPath) : logDir
 }

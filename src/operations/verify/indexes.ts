@@ -9,7 +9,7 @@ import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { PartitionListing } from '../../sources/scan/partition-listing.ts'
 import { join } from 'node:path'
-import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
+import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
 import {
   ABORTED_TXN_BYTES,
   type FileSystem,
@@ -75,10 +75,10 @@ const ENTRY_BYTES: Readonly<Record<IndexType, number>> = {
  */
 export function checkIndexes(
   fs: FileSystem,
-  segment: SegmentFiles,
+  segment: SegmentPaths,
   indexes: readonly SegmentIndex[],
 ): IndexCheck {
-  const collected = new Collected(segment, indexes)
+  const collected = new IndexFindings(segment, indexes)
   const reporter = new FindingReporter((finding) => collected.add(finding), MAX_PER_KIND)
   const first = indexes.find(({ exists, use }) => exists && use.used > 0)
   let checkedEntries = 0
@@ -96,7 +96,7 @@ export function checkIndexes(
   return { ...collected.result(), checkedEntries }
 }
 
-function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter): void {
+function walk(fs: FileSystem, segment: SegmentPaths, reporter: FindingReporter): void {
   const { baseOffset } = segment
   const replay = replayFrom(fs, segment)
   closeAfter(headerCheckOf(fs, segment), (headers) => {
@@ -125,14 +125,17 @@ function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter):
  * Returns the state of producers and transactions at the start of the segment. Its findings are
  * discarded, because faults of producers do not concern the indexes.
  */
-function replayFrom(fs: FileSystem, { folder, baseOffset, suffix }: SegmentFiles): ProducerReplay {
+function replayFrom(
+  fs: FileSystem,
+  { partitionDir, baseOffset, suffix }: SegmentPaths,
+): ProducerReplay {
   const silent = new FindingReporter(() => undefined)
   const replay = new ProducerReplay({
     startOffset: baseOffset,
     checkSequences: false,
     reporter: silent,
   })
-  const snapshot = join(folder, snapshotFileName(baseOffset))
+  const snapshot = join(partitionDir, snapshotFileName(baseOffset))
   if (suffix !== '' || !fs.exists(snapshot)) return replay
   const entries = verifySnapshot(fs, snapshot, baseOffset, silent)
   if (entries !== undefined) replay.seed(entries)
@@ -144,21 +147,21 @@ function replayFrom(fs: FileSystem, { folder, baseOffset, suffix }: SegmentFiles
  * reads of the directory.
  */
 const checkOfListing = weaklyMemoized((fs: PartitionListing) =>
-  memoized((folder: string) => HeaderCheck.ofPartition(fs, folder)),
+  memoized((partitionDir: string) => HeaderCheck.ofPartition(fs, partitionDir)),
 )
 
 function headerCheckOf(
   fs: FileSystem,
-  { folder, log, baseOffset, suffix }: SegmentFiles,
+  { partitionDir, log, baseOffset, suffix }: SegmentPaths,
 ): HeaderCheck {
   if (suffix !== '') return HeaderCheck.ofLog(fs, log, baseOffset)
   return fs instanceof PartitionListing
-    ? checkOfListing(fs)(folder).anew()
-    : HeaderCheck.ofPartition(fs, folder)
+    ? checkOfListing(fs)(partitionDir).forNewWalk()
+    : HeaderCheck.ofPartition(fs, partitionDir)
 }
 
 /** Collects the findings about one segment, and sorts them into problems and notes. */
-class Collected {
+class IndexFindings {
   readonly #types: ReadonlyMap<string, IndexType | 'log'>
   readonly #problems: IndexProblem[] = []
   readonly #notes: string[] = []
@@ -166,7 +169,7 @@ class Collected {
   readonly #unlistedFrom: Partial<Record<IndexType, number>> = {}
   #problemCount = 0
 
-  constructor(segment: SegmentFiles, indexes: readonly SegmentIndex[]) {
+  constructor(segment: SegmentPaths, indexes: readonly SegmentIndex[]) {
     this.#types = new Map<string, IndexType | 'log'>([
       ...indexes.map(({ type, target }) => [target.path, type] as const),
       [segment.log, 'log'],
@@ -181,7 +184,7 @@ class Collected {
       return
     }
     this.#problemCount += repeated ?? 1
-    const isOfEntry = type !== 'log' && position !== undefined && !ABOUT_THE_FILE.includes(code)
+    const isOfEntry = type !== 'log' && position !== undefined && !WHOLE_FILE_CODES.includes(code)
     const entry = isOfEntry ? Math.floor(position / ENTRY_BYTES[type]) : undefined
     this.#problems.push({ code, type, file, ...(entry !== undefined && { entry }), message })
     if (type === 'log' || entry === undefined) return
@@ -205,4 +208,4 @@ class Collected {
  * The findings that concern a whole index, although they have a position. That position is where
  * the entries end.
  */
-const ABOUT_THE_FILE: readonly FindingCode[] = ['I2-partial-entry', 'I3-zero-tail']
+const WHOLE_FILE_CODES: readonly FindingCode[] = ['I2-partial-entry', 'I3-zero-tail']

@@ -36,7 +36,7 @@ import {
   verifyRecords,
 } from '../../sources/scan/record-check.ts'
 import {
-  type BatchPlace,
+  type BatchEndPosition,
   claimOf,
   type HeaderCheck,
   type OffsetProblem,
@@ -189,23 +189,26 @@ class LogCheck {
    * The wrong leader epoch of the previous batch, so that a run of such batches is reported once.
    * It is undefined if that batch has the right epoch.
    */
-  #falseEpoch: number | undefined
+  #wrongEpoch: number | undefined
   /** The offset after the last intact batch, at which the next one is expected. */
-  #expected: bigint | undefined
+  #expectedOffset: bigint | undefined
   /** The byte position after the last intact batch. */
-  #expectedAt = 0
+  #expectedPosition = 0
 
   constructor(options: LogCheckOptions) {
     this.#options = options
     const { file, size, baseOffset } = options
     this.#walk = new LogWalk(file, { end: size, read: 'checked', bounds: () => this.#bounds() })
     this.#maxOffset = baseOffset === undefined ? MAX_OFFSET : baseOffset + BigInt(MAX_OFFSET_DELTA)
-    this.#expected = options.expectedOffset
-    if (baseOffset !== undefined && (this.#expected === undefined || this.#expected < baseOffset)) {
-      this.#expected = baseOffset
+    this.#expectedOffset = options.expectedOffset
+    if (
+      baseOffset !== undefined &&
+      (this.#expectedOffset === undefined || this.#expectedOffset < baseOffset)
+    ) {
+      this.#expectedOffset = baseOffset
     }
     if (size > MAX_INT32) {
-      this.#say('L22-file-too-large', undefined, undefined, `the file has ${size} bytes`)
+      this.#report('L22-file-too-large', undefined, undefined, `the file has ${size} bytes`)
     }
   }
 
@@ -238,17 +241,17 @@ class LogCheck {
   step(): boolean {
     const { position } = this.#walk
     const header = this.#options.ahead?.headerAt(position)
-    if (header !== undefined && this.#takeOver(header, position)) return true
+    if (header !== undefined && this.#acceptVerified(header, position)) return true
     const event = this.#walk.next()
     if (event === undefined) return false
     if (event.kind === 'batch') {
       this.#end = this.#walk.position
-      this.#batch(event.batch, position, this.#options.deep)
+      this.#checkBatch(event.batch, position, this.#options.deep)
       return true
     }
     this.#isDamaged = true
-    if (event.kind === 'damaged') this.#damaged(event)
-    else this.#unreadable(event)
+    if (event.kind === 'damaged') this.#reportDamagedBatch(event)
+    else this.#reportUnreadable(event)
     return true
   }
 
@@ -256,13 +259,13 @@ class LogCheck {
    * Accepts a batch that a worker has found intact, without reading it again. Returns false if the
    * header is invalid or reaches beyond the bytes to check.
    */
-  #takeOver(header: Buffer, position: number): boolean {
+  #acceptVerified(header: Buffer, position: number): boolean {
     const batch = batchAt(header, this.#options.file.path, position)
     const end = position + batch.sizeInBytes
     if (end > this.#options.size || headerProblem(batch) !== undefined) return false
     this.#walk.seek(end)
     this.#end = end
-    this.#batch(batch, position, false)
+    this.#checkBatch(batch, position, false)
     return true
   }
 
@@ -270,7 +273,7 @@ class LogCheck {
    * Checks a batch with a correct checksum, adds it to the totals, and passes it to the visitor.
    * @param decode whether to read and check its records too
    */
-  #batch(header: Batch, position: number, decode: boolean): void {
+  #checkBatch(header: Batch, position: number, decode: boolean): void {
     const { file, reporter, visitor, isOfNewerKafka = false } = this.#options
     let batch = header
     if (decode || (batch.isControl && batch.sizeInBytes <= MAX_CONTROL_BYTES)) {
@@ -278,7 +281,7 @@ class LogCheck {
     }
     const v2 = batch instanceof RecordBatch ? batch : undefined
     const delta = v2 === undefined ? 0 : Math.max(0, v2.lastOffsetDelta)
-    const before = this.#expected
+    const before = this.#expectedOffset
     const v2Offset = v2?.baseOffset
     const lastOffset = v2Offset === undefined ? batch.lastOffset : v2Offset + BigInt(delta)
     const { count, maxTimestamp } = batch
@@ -295,10 +298,10 @@ class LogCheck {
     if ((before !== undefined && baseOffset !== before) || this.#isBeyondSegment(lastOffset)) {
       const problem = this.#options.headers.offsetProblem(claimOf(batch), place, {
         nextOffset: before ?? 0n,
-        isAdjacent: position === this.#expectedAt,
+        isAdjacent: position === this.#expectedPosition,
       })
       if (problem !== undefined) {
-        this.#falseOffsets(problem, position, baseOffset)
+        this.#reportWrongOffsets(problem, position, baseOffset)
         return
       }
     }
@@ -315,8 +318,8 @@ class LogCheck {
     this.#firstOffset ??= baseOffset
     this.#lastOffset = lastOffset
     const nextOffset = lastOffset + 1n
-    this.#expected = nextOffset
-    this.#expectedAt = place.end
+    this.#expectedOffset = nextOffset
+    this.#expectedPosition = place.end
     this.#lastMagic = batch.magic
     if (maxTimestamp > this.#maxTimestamp) {
       this.#maxTimestamp = maxTimestamp
@@ -339,16 +342,16 @@ class LogCheck {
     return nextBaseOffset !== undefined && lastOffset >= nextBaseOffset
   }
 
-  #falseOffsets({ kind, text }: OffsetProblem, position: number, offset: bigint): void {
+  #reportWrongOffsets({ kind, text }: OffsetProblem, position: number, offset: bigint): void {
     this.#isDamaged = true
-    this.#say(OFFSET_CODES[kind], position, offset, `a batch's ${text}`)
+    this.#report(OFFSET_CODES[kind], position, offset, `a batch's ${text}`)
     this.#options.visitor.damagedBatch(position)
   }
 
   #checkDistance(position: number, baseOffset: bigint, lastOffset: bigint): void {
     const { baseOffset: segmentBase } = this.#options
     if (segmentBase === undefined || lastOffset <= this.#maxOffset) return
-    this.#say(
+    this.#report(
       'L6-offset-too-far',
       position,
       baseOffset,
@@ -360,18 +363,18 @@ class LogCheck {
    * Reports a leader epoch that the neighbouring batches contradict, and returns the epoch that
    * further checks should use.
    */
-  #checkEpoch(batch: RecordBatch, place: BatchPlace, position: number): number {
+  #checkEpoch(batch: RecordBatch, place: BatchEndPosition, position: number): number {
     const { partitionLeaderEpoch: epoch } = batch
     const right = this.#options.headers.correctEpoch(batch, place)
-    if (right !== undefined && epoch !== this.#falseEpoch) {
-      this.#say(
+    if (right !== undefined && epoch !== this.#wrongEpoch) {
+      this.#report(
         'L14-epoch-decreased',
         position,
         batch.baseOffset,
         `a batch has leader epoch ${epoch}, but the batches around it have ${right}`,
       )
     }
-    this.#falseEpoch = right === undefined ? undefined : epoch
+    this.#wrongEpoch = right === undefined ? undefined : epoch
     return right ?? epoch
   }
 
@@ -388,50 +391,50 @@ class LogCheck {
     return { first, last: next < limit && next >= first ? next : limit }
   }
 
-  #damaged({ batch, position, end, problem }: DamagedBatch): void {
+  #reportDamagedBatch({ batch, position, end, problem }: DamagedBatch): void {
     const { offset } = batch.place
     const { message } = problem.error
     this.#end = end
     if (problem.kind === 'crc') {
-      this.#say(
+      this.#report(
         'L4-crc-mismatch',
         position,
         offset,
-        `${message}, in a batch of ${end - position} bytes${this.#lostOffsets(end)}`,
+        `${message}, in a batch of ${end - position} bytes${this.#lostOffsetsText(end)}`,
       )
       this.#options.visitor.damagedBatch(position)
       return
     }
-    this.#say('L2-unknown-magic', position, offset, message)
-    this.#say(
+    this.#report('L2-unknown-magic', position, offset, message)
+    this.#report(
       'L1-lost-range',
       position,
-      this.#expected,
-      `${range(position, end)} are not a batch${this.#lostOffsets(end)}`,
+      this.#expectedOffset,
+      `${byteRangeText(position, end)} are not a batch${this.#lostOffsetsText(end)}`,
     )
     this.#options.visitor.unreadableRange(position, end)
   }
 
-  #unreadable(unreadable: UnreadableRange): void {
+  #reportUnreadable(unreadable: UnreadableRange): void {
     const { position, end, problem, next, searchedTo } = unreadable
     if (next === 'batch') this.#end = end
     if (next === 'zeros' && this.#options.nextBaseOffset !== undefined) {
-      this.#say(
+      this.#report(
         'L1-lost-range',
         position,
-        this.#expected,
-        `${range(position, end)} at the end are zeros, and another segment follows${this.#lostOffsets(undefined)}`,
+        this.#expectedOffset,
+        `${byteRangeText(position, end)} at the end are zeros, and another segment follows${this.#lostOffsetsText(undefined)}`,
       )
     } else if (next === 'zeros') {
       this.#zeroTailBytes = end - position
-      this.#say('L1-zero-tail', position, undefined, `${end - position} zero bytes end the file`)
+      this.#report('L1-zero-tail', position, undefined, `${end - position} zero bytes end the file`)
     } else if (!this.#hasWrongLength(unreadable)) {
       const code = PROBLEM_CODES[problem.kind]
       const offset = code && this.#offsetAt(position)
-      if (code !== undefined) this.#say(code, position, offset, problem.error.message)
-      this.#unreadableRange(unreadable)
+      if (code !== undefined) this.#report(code, position, offset, problem.error.message)
+      this.#reportLostBytes(unreadable)
       if (next === 'unknown') {
-        this.#say(
+        this.#report(
           'L1-lost-range',
           searchedTo,
           undefined,
@@ -442,30 +445,35 @@ class LogCheck {
     this.#options.visitor.unreadableRange(position, end)
   }
 
-  #unreadableRange({ position, end, problem, next }: UnreadableRange): void {
-    const bytes = range(position, end)
+  #reportLostBytes({ position, end, problem, next }: UnreadableRange): void {
+    const bytes = byteRangeText(position, end)
     if (next === 'batch') {
-      this.#say(
+      this.#report(
         'L1-lost-range',
         position,
-        this.#expected,
-        `${bytes} are not a batch${this.#lostOffsets(end)}`,
+        this.#expectedOffset,
+        `${bytes} are not a batch${this.#lostOffsetsText(end)}`,
       )
     } else if (this.#options.nextBaseOffset !== undefined) {
-      this.#say(
+      this.#report(
         'L1-incomplete-batch',
         position,
-        this.#expected,
-        `${bytes} at the end are an incomplete batch${this.#lostOffsets(undefined)}`,
+        this.#expectedOffset,
+        `${bytes} at the end are an incomplete batch${this.#lostOffsetsText(undefined)}`,
       )
     } else if (problem.kind !== 'crc' && next === 'nothing') {
       if (position === 0 && !this.#beginsWithKnownMagic()) {
-        this.#say('L1-lost-range', 0, this.#expected, `${bytes} hold no batch of Kafka at all`)
+        this.#report(
+          'L1-lost-range',
+          0,
+          this.#expectedOffset,
+          `${bytes} hold no batch of Kafka at all`,
+        )
       } else {
-        this.#say(
+        this.#report(
           'L1-torn-tail',
           position,
-          this.#expected,
+          this.#expectedOffset,
           `${bytes} at the end are an incomplete batch`,
         )
       }
@@ -484,7 +492,7 @@ class LogCheck {
       return false
     const claimed = header.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES
     if (claimed === end - position || !hasRightCrc(file, position, end, magic)) return false
-    this.#say(
+    this.#report(
       'L1-batch-length',
       position,
       header.readBigInt64BE(),
@@ -498,13 +506,13 @@ class LogCheck {
    * to be lost. They end before the batch at the byte position `found`, or otherwise before the
    * next segment.
    */
-  #lostOffsets(found: number | undefined): string {
+  #lostOffsetsText(found: number | undefined): string {
     const header = found === undefined ? undefined : this.#read(found, HEADER_SIZE_UP_TO_MAGIC)
     const next =
       header?.readInt8(MAGIC_POSITION) === MAGIC_VALUE_V2
         ? header.readBigInt64BE()
         : this.#options.nextBaseOffset
-    const from = this.#expected
+    const from = this.#expectedOffset
     if (from === undefined || next === undefined || next <= from) return ''
     return `; ${offsetsAre(from, next - 1n, 'lost')}`
   }
@@ -527,7 +535,7 @@ class LogCheck {
     return file.read(bytes, 0, length, position) === length ? bytes : undefined
   }
 
-  #say(
+  #report(
     code: FindingCode,
     position: number | undefined,
     offset: bigint | undefined,
@@ -538,6 +546,6 @@ class LogCheck {
   }
 }
 
-function range(position: number, end: number): string {
+function byteRangeText(position: number, end: number): string {
   return `${end - position} bytes (${position} to ${end - 1})`
 }

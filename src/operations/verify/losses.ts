@@ -3,8 +3,8 @@
  * end. `MissingOffsets` (sources/losses/missing-offsets.ts) decides whether they are lost, were
  * removed on purpose or are in doubt, and this file turns that into findings of `verify`.
  */
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import type { Cure, FindingCode, FindingReporter, Instead } from '../../sources/finding.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
+import type { Cure, FindingCode, FindingReporter, CureOverrides } from '../../sources/finding.ts'
 import {
   type Absence,
   absenceText,
@@ -14,11 +14,11 @@ import {
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { needsConsent } from '../../sources/losses/writer-losses.ts'
-import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
+import { consentHintOfRecover, parsePartitionDir } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
-const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
+const LOSS_CODES: Readonly<Record<Absence['where'], FindingCode>> = {
   start: 'P7-lost-start',
   between: 'N8-segment-missing',
   end: 'P4-lost-end',
@@ -28,7 +28,7 @@ const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
  * The finding codes for missing offsets that are not proven lost, by their evidence. Other evidence
  * gives `N13-unexplained-gap`.
  */
-const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
+const DOUBT_CODES: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
   'epochs-alone': 'N12-earlier-start',
   'cut-in-batch': 'P6-cut-in-batch',
   'high-watermark': 'P8-committed-beyond-end',
@@ -39,7 +39,7 @@ const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
  * partition. If it has lost offsets, those commands would refuse to run without the user's consent,
  * so the hint must say so.
  */
-export function insteadAfterLoss(log: PartitionDir, report: PartitionReport): Instead {
+export function remediesAfterLoss(log: PartitionDir, report: PartitionReport): CureOverrides {
   const { instead, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
   const isLost = (): boolean => {
     const missing = new MissingOffsets(log)
@@ -47,7 +47,7 @@ export function insteadAfterLoss(log: PartitionDir, report: PartitionReport): In
       missing.atStart(),
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
-    ].some((each) => each !== undefined && needsConsent(each, missing.former))
+    ].some((each) => each !== undefined && needsConsent(each, missing.expected))
   }
   if (isTooDeep || bestEffort(isLost) !== true) return instead
   const cure = consentHintOfRecover({ dir: log.dir, records: 0 })
@@ -63,7 +63,7 @@ export function reportLosses(
   reporter: FindingReporter,
 ): void {
   const { partition, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
-  const { suffix } = parsePartitionFolder(partition) ?? {}
+  const { suffix } = parsePartitionDir(partition) ?? {}
   if (isTooDeep || suffix === '-delete' || suffix === '-stray') return
   // Without the checkpoints of a log directory, there is nothing to add to the finding about a
   // damaged last batch.
@@ -75,7 +75,7 @@ export function reportLosses(
     return [
       // A lost start of the metadata log is judged by the check of its snapshots, which may make up
       // for it.
-      partition === METADATA_FOLDER && start?.fate === 'lost' ? undefined : start,
+      partition === METADATA_DIR_NAME && start?.fate === 'lost' ? undefined : start,
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown && !isEndReported ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
     ]
@@ -83,8 +83,8 @@ export function reportLosses(
   for (const absence of absences?.flatMap((each) => reportedPart(each)) ?? []) {
     const code =
       absence.fate === 'lost'
-        ? LOSSES[absence.where]
-        : (DOUBTS[absence.evidence] ?? 'N13-unexplained-gap')
+        ? LOSS_CODES[absence.where]
+        : (DOUBT_CODES[absence.evidence] ?? 'N13-unexplained-gap')
     const hint = findOwnHint(log.dir, absence)
     const cure = hint === undefined ? undefined : ({ hint, isOfCause: true } as const)
     reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence), cure)

@@ -3,16 +3,16 @@
  * whole cluster.
  */
 import { dirname, join } from 'node:path'
-import { METADATA_FOLDER, type MetadataLog } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
 import type { ClusterPaths } from '../../sources/locate/cluster-paths.ts'
 import type { MetadataCopy } from '../../sources/locate/metadata-copy.ts'
-import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
+import type { LogDirPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
 /**
@@ -31,7 +31,7 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
     conflicts,
     log,
   } = choice
-  if (best === undefined || log === undefined || isOfZooKeeper(fs, dirname(best.path.dir))) return
+  if (best === undefined || log === undefined || usesZooKeeper(fs, dirname(best.path.dir))) return
   /**
    * Returns the topics that have partitions on a disk and are in the log `other`, but not in
    * `known`.
@@ -43,38 +43,38 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
       )
       .map(({ name }) => name)
   for (const [copy, why] of conflicts) {
-    const { dir, shown } = copy.path
-    if (isOfZooKeeper(fs, dirname(dir))) continue
+    const { dir, displayPath } = copy.path
+    if (usesZooKeeper(fs, dirname(dir))) continue
     const lacked = copy.contents.error === undefined ? lackedBy(copy.contents.log) : []
     const own = lackedBy(log, copy.contents.log)
-    const price = own.length === 0 ? '' : `, which makes strays of ${namesText(own)}`
+    const consequence = own.length === 0 ? '' : `, which makes strays of ${namesText(own)}`
     reporter.report(
       'K31-metadata-history',
-      { file: shown },
-      `the metadata log has another history than ${best.path.shown}: ${why}${lacked.length === 0 ? '' : `; ${straysText(lacked)}`}`,
-      choice.knowsDisks(copy)
-        ? `choose one history, which "kafkats metadata" of each directory shows, and give it to all nodes; to give up this one${price}: ${replacementHint(dirname(shown), best, log)}`
-        : replacementHint(dirname(shown), best, log),
+      { file: displayPath },
+      `the metadata log has another history than ${best.path.displayPath}: ${why}${lacked.length === 0 ? '' : `; ${straysText(lacked)}`}`,
+      choice.hasTopicOnDisk(copy)
+        ? `choose one history, which "kafkats metadata" of each directory shows, and give it to all nodes; to give up this one${consequence}: ${replacementHint(dirname(displayPath), best, log)}`
+        : replacementHint(dirname(displayPath), best, log),
     )
   }
-  const behind = cluster.nodes.flatMap(({ node: { nodeId = -1 }, roots }) => {
+  const behind = cluster.nodes.flatMap(({ node: { nodeId = -1 }, logDirs }) => {
     if (!log.voters.includes(nodeId)) return []
     const copy = choice.copies.find(({ meta }) => meta?.nodeId === nodeId)
-    const root =
+    const logDir =
       copy === undefined
-        ? roots.find((each) => isNew(fs, each, log))?.shown
-        : dirname(copy.path.shown)
+        ? logDirs.find((each) => isFreshlyFormatted(fs, each, log))?.displayPath
+        : dirname(copy.path.displayPath)
     const lacked = copy?.contents.error === undefined ? lackedBy(copy?.contents.log) : []
-    return root === undefined || lacked.length === 0 ? [] : [{ nodeId, root, copy, lacked }]
+    return logDir === undefined || lacked.length === 0 ? [] : [{ nodeId, logDir, copy, lacked }]
   })
   if (new Set(behind.map(({ nodeId }) => nodeId)).size * 2 <= log.voters.length) return
-  for (const { root, copy, lacked } of behind) {
+  for (const { logDir, copy, lacked } of behind) {
     if (copy !== undefined && conflicts.has(copy)) continue
     reporter.report(
       'K32-voters-behind',
-      { file: join(root, METADATA_FOLDER) },
-      `a majority of the voters lacks committed metadata that ${best.path.shown} has, and may elect this one; ${straysText(lacked)}`,
-      replacementHint(root, best, log),
+      { file: join(logDir, METADATA_DIR_NAME) },
+      `a majority of the voters lacks committed metadata that ${best.path.displayPath} has, and may elect this one; ${straysText(lacked)}`,
+      replacementHint(logDir, best, log),
     )
   }
 }
@@ -83,7 +83,11 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
  * Whether a log directory was only just formatted, and is not an empty disk of a node whose
  * metadata log the user did not name.
  */
-function isNew(fs: FileSystem, { dir, partitions }: DataRootPath, { state }: MetadataLog): boolean {
+function isFreshlyFormatted(
+  fs: FileSystem,
+  { dir, partitions }: LogDirPath,
+  { state }: MetadataLog,
+): boolean {
   const { nodeId = -1, directoryId = '' } = logDirectoryAt(fs, dir).meta ?? {}
   return (
     partitions.length === 0 && state.brokers.get(nodeId)?.logDirs.includes(directoryId) !== true
@@ -94,11 +98,11 @@ function straysText(topics: readonly string[]): string {
   return `with this copy, brokers would rename the partitions of ${namesText(topics)} as strays`
 }
 
-function replacementHint(root: string, best: MetadataCopy, log: MetadataLog): string {
-  const { nodeId, directoryId } = logDirectoryAt(best.path.fs, root).meta ?? {}
+function replacementHint(logDir: string, best: MetadataCopy, log: MetadataLog): string {
+  const { nodeId, directoryId } = logDirectoryAt(best.path.fs, logDir).meta ?? {}
   const asVoter = quorumOf(log).voters.find(({ id }) => id === nodeId)?.directoryId ?? directoryId
-  const hint = `before any node starts, replace the whole directory with a copy of ${best.path.shown}, and keep the old one outside the log directory`
+  const hint = `before any node starts, replace the whole directory with a copy of ${best.path.displayPath}, and keep the old one outside the log directory`
   return asVoter === directoryId
     ? hint
-    : `${hint}; set directory.id=${asVoter} in ${join(root, META_PROPERTIES_NAME)}, because the quorum knows the voter by that id`
+    : `${hint}; set directory.id=${asVoter} in ${join(logDir, META_PROPERTIES_NAME)}, because the quorum knows the voter by that id`
 }

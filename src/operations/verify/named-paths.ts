@@ -7,13 +7,13 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   BACKUP_MANIFEST_NAME,
   diskFileSystem,
   type FileSystem,
   hasLeaderEpochs,
   hasMounts,
-  isDataRoot,
+  isLogDir,
   isKeptAsPartition,
   LOG_SUFFIX,
 } from '../../storage/index.ts'
@@ -43,7 +43,7 @@ export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonl
  * Returns a function that says whether {@link pathsToVerify} replaces a path by its directory. Such
  * paths need not be identified by their content.
  */
-export function entryTest(paths: readonly string[]): (path: string) => boolean {
+export function replacedByDirectoryTest(paths: readonly string[]): (path: string) => boolean {
   const whole = wholeDirectories(diskFileSystem, paths)
   return (path) => whole.has(dirname(path))
 }
@@ -81,7 +81,7 @@ export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly 
  * checked, because a backup has only some files of a partition, which contradict each other.
  */
 function logsOfBackup(fs: FileSystem, dir: string): readonly string[] | undefined {
-  if (!basename(resolve(dir)).startsWith(BACKUP_FOLDER_PREFIX)) return undefined
+  if (!basename(resolve(dir)).startsWith(BACKUP_DIR_PREFIX)) return undefined
   const names = ifIntact(() => fs.list(dir)) ?? []
   if (!names.includes(BACKUP_MANIFEST_NAME)) return undefined
   const logs = names.filter((name) => name.endsWith(LOG_SUFFIX))
@@ -97,7 +97,7 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
   const named = new Set(paths.map((path) => basename(path)))
   const absolute = resolve(dir)
   // Files that somebody has collected in a plain directory are not a partition.
-  if (!isKeptAsPartition(fs, absolute) && !isDataRoot(fs, absolute)) return false
+  if (!isKeptAsPartition(fs, absolute) && !isLogDir(fs, absolute)) return false
   // A shell's pattern leaves out the names that begin with a dot.
   const entries = fs.list(absolute).filter((name) => !name.startsWith('.') || named.has(name))
   return entries.length === named.size && entries.every((name) => named.has(name))
@@ -108,6 +108,6 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
  * path. Buckets and archives have no links to resolve.
  */
 function realLogDirectory(fs: FileSystem, path: string): string | undefined {
-  if (bestEffort(() => isDataRoot(fs, resolve(path))) !== true) return undefined
+  if (bestEffort(() => isLogDir(fs, resolve(path))) !== true) return undefined
   return hasMounts(fs) ? resolve(path) : realpathSync(path)
 }

@@ -4,16 +4,16 @@
  * directory.
  */
 import { dirname } from 'node:path'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import type { LogDirPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
 /** A log directory, with the facts that the newest metadata of its cluster has about its node. */
 interface Disk {
-  readonly root: DataRootPath
+  readonly logDir: LogDirPath
   /**
    * A key that identifies the node across all clusters, or undefined if the directory belongs to no
    * node of a named cluster.
@@ -28,34 +28,36 @@ interface Disk {
  * start with. A foreign disk stays with the node among whose directories it lies, so that it is
  * reported there. Returns undefined if all directories are to be taken for one node.
  */
-export function verifiedNodes(source: Source): readonly (readonly string[])[] | undefined {
-  const roots = source.named.filter((found) => found.kind === 'data-root')
+export function logDirsByNode(source: Source): readonly (readonly string[])[] | undefined {
+  const logDirs = source.named.filter((found) => found.kind === 'data-root')
   if (source.clusters.length === 0)
-    return areWholeNodes(roots, source) ? roots.map(({ shown }) => [shown]) : undefined
-  const disks = roots.map((root) => diskOf(root, source))
-  const byParent = Map.groupBy(disks, ({ root }) => dirname(root.dir))
+    return areWholeNodes(logDirs, source)
+      ? logDirs.map(({ displayPath }) => [displayPath])
+      : undefined
+  const disks = logDirs.map((logDir) => diskOf(logDir, source))
+  const byParent = Map.groupBy(disks, ({ logDir }) => dirname(logDir.dir))
   const hosts = new Map(Array.from(byParent, ([parent, beside]) => [parent, onlyBrokerIn(beside)]))
   const only = onlyBrokerIn(disks)
   const nodes = Map.groupBy(disks, (disk) => {
-    const host = only ?? hosts.get(dirname(disk.root.dir))
-    return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.root.dir
+    const host = only ?? hosts.get(dirname(disk.logDir.dir))
+    return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.logDir.dir
   })
-  return Array.from(nodes.values(), (node) => node.map(({ root }) => root.shown))
+  return Array.from(nodes.values(), (node) => node.map(({ logDir }) => logDir.displayPath))
 }
 
 /**
  * Whether each of several log directories is a complete node by itself, and they are copies of each
  * other or belong to different clusters. A data directory beside its backup is such a case.
  */
-function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean {
-  if (roots.length < 2) return false
-  const withLog = roots.filter((root) => hasMetadataLog({ root }))
-  const others = roots.filter((root) => !withLog.includes(root))
+function areWholeNodes(logDirs: readonly LogDirPath[], { fs }: Source): boolean {
+  if (logDirs.length < 2) return false
+  const withLog = logDirs.filter((logDir) => hasMetadataLog({ logDir }))
+  const others = logDirs.filter((logDir) => !withLog.includes(logDir))
   // A directory without ids may be a disk of one of the others.
-  const isWhole = ({ dir }: DataRootPath): boolean =>
-    logDirectoryAt(fs, dir).meta?.nodeId !== undefined && isOfZooKeeper(fs, dir)
+  const isWhole = ({ dir }: LogDirPath): boolean =>
+    logDirectoryAt(fs, dir).meta?.nodeId !== undefined && usesZooKeeper(fs, dir)
   if (others.length > 1 || !others.every(isWhole)) return false
-  const metas = roots.map(({ dir }) => logDirectoryAt(fs, dir).meta)
+  const metas = logDirs.map(({ dir }) => logDirectoryAt(fs, dir).meta)
   return [...Map.groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
     rest.every(
       (meta) => meta?.directoryId !== undefined && meta.directoryId === first?.directoryId,
@@ -63,16 +65,16 @@ function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean 
   )
 }
 
-function diskOf(root: DataRootPath, source: Source): Disk {
-  const cluster = source.clusterOf(root)
-  const { nodeId: claimed, directoryId } = logDirectoryAt(source.fs, root.dir).meta ?? {}
+function diskOf(logDir: LogDirPath, source: Source): Disk {
+  const cluster = source.clusterOf(logDir)
+  const { nodeId: claimed, directoryId } = logDirectoryAt(source.fs, logDir.dir).meta ?? {}
   const brokers = cluster?.layout.metadata.found?.state.brokers
   const owners = [...(brokers ?? [])]
     .filter(([, { logDirs }]) => logDirs.includes(directoryId ?? ''))
     .map(([id]) => id)
   const nodeId = owners.length === 1 ? owners[0] : claimed
-  const node = cluster && nodeId !== undefined ? `${cluster.roots[0]?.dir} ${nodeId}` : undefined
-  return { root, node, nodeId, brokers }
+  const node = cluster && nodeId !== undefined ? `${cluster.logDirs[0]?.dir} ${nodeId}` : undefined
+  return { logDir, node, nodeId, brokers }
 }
 
 /**
@@ -101,7 +103,7 @@ function registeredBy({ brokers, nodeId = -1 }: Disk): readonly string[] | undef
 function onlyBrokerIn(disks: readonly Disk[]): string | undefined {
   const nodes = [...Map.groupBy(disks, ({ node }) => node).values()]
   const [whole = [], other] = nodes.filter((own) => mayBeNode(own, disks))
-  const isBroker = whole.some((disk) => namesIn(disk).some((name) => name !== METADATA_FOLDER))
+  const isBroker = whole.some((disk) => namesIn(disk).some((name) => name !== METADATA_DIR_NAME))
   return other === undefined && isBroker ? whole[0]?.node : undefined
 }
 
@@ -120,10 +122,10 @@ function mayBeNode(own: readonly Disk[], all: readonly Disk[]): boolean {
   return all.some((disk) => !own.includes(disk) && namesIn(disk).some((name) => names.has(name)))
 }
 
-function hasMetadataLog(disk: Pick<Disk, 'root'>): boolean {
-  return namesIn(disk).includes(METADATA_FOLDER)
+function hasMetadataLog(disk: Pick<Disk, 'logDir'>): boolean {
+  return namesIn(disk).includes(METADATA_DIR_NAME)
 }
 
-function namesIn({ root }: Pick<Disk, 'root'>): readonly string[] {
-  return root.partitions.map(({ name }) => name)
+function namesIn({ logDir }: Pick<Disk, 'logDir'>): readonly string[] {
+  return logDir.partitions.map(({ name }) => name)
 }

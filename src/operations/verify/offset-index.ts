@@ -26,7 +26,7 @@ export class OffsetIndexCheck implements LogVisitor {
   readonly #logSize: number
   readonly #reporter: Pick<FindingReporter, 'report'>
   #next: Entry | undefined
-  #read = 0
+  #readCount = 0
   #lastPosition = 0
   /** The entry whose position was reached, but whose offset has not been seen in a batch yet. */
   #pending: Entry | undefined
@@ -130,11 +130,11 @@ export class OffsetIndexCheck implements LogVisitor {
   }
 
   #notAtBatch({ n, position }: Entry): void {
-    this.#say('I5-position', n, `entry ${n} names byte ${position}, where no batch begins`)
+    this.#report('I5-position', n, `entry ${n} names byte ${position}, where no batch begins`)
   }
 
   #mismatch({ n, offset, position }: Entry): void {
-    this.#say(
+    this.#report(
       'I6-index-offset-mismatch',
       n,
       `entry ${n} names offset ${offset} at byte ${position}; no batch there ends with it`,
@@ -145,14 +145,14 @@ export class OffsetIndexCheck implements LogVisitor {
   /** Moves to the next entry that can be checked against the log, and reports those that cannot. */
   #advance(): void {
     this.#next = undefined
-    while (this.#read < this.entries.count) {
-      const entry = this.#entry(this.#read++)
+    while (this.#readCount < this.entries.count) {
+      const entry = this.#entry(this.#readCount++)
       const { n, position, offset } = entry
       const following = n + 1 < this.entries.count ? this.#position(n + 1) : undefined
       if (offset < this.#baseOffset) {
-        this.#say('I4-offset-order', n, `entry ${n} has a relative offset below 0`)
+        this.#report('I4-offset-order', n, `entry ${n} has a relative offset below 0`)
       } else if (position <= this.#lastPosition || position >= this.#logSize) {
-        this.#say(
+        this.#report(
           'I5-position',
           n,
           `entry ${n} names byte ${position}, but the previous entry names ${this.#lastPosition} and the log has ${this.#logSize} bytes`,
@@ -162,7 +162,7 @@ export class OffsetIndexCheck implements LogVisitor {
         following <= position &&
         following > this.#lastPosition
       ) {
-        this.#say(
+        this.#report(
           'I5-position',
           n,
           `entry ${n} names byte ${position}, but the next entry names ${following}`,
@@ -187,7 +187,7 @@ export class OffsetIndexCheck implements LogVisitor {
     return this.entries.int32(n, POSITION_IN_ENTRY)
   }
 
-  #say(code: FindingCode, n: number, message: string, offset?: bigint): void {
+  #report(code: FindingCode, n: number, message: string, offset?: bigint): void {
     this.#reporter.report(
       code,
       { file: this.entries.file.path, position: n * OFFSET_INDEX_ENTRY_BYTES, offset },

@@ -21,11 +21,12 @@ function replicasByDirectory(source: Source): Map<string, readonly string[]> {
       const usable = replicas.filter(({ path, isOfOtherTopic }) => path.hasLog && !isOfOtherTopic)
       // Every log directory gets an entry, because one that has lost the partition is not among its
       // replicas.
-      for (const root of cluster.roots) {
+      for (const logDir of cluster.logDirs) {
         const others = usable
-          .filter(({ path }) => dirname(path.dir) !== root.dir)
-          .map(({ path }) => path.shown)
-        if (others.length > 0) found.set(resolve(source.shown(root.shown), name), others)
+          .filter(({ path }) => dirname(path.dir) !== logDir.dir)
+          .map(({ path }) => path.displayPath)
+        if (others.length > 0)
+          found.set(resolve(source.toDisplayText(logDir.displayPath), name), others)
       }
     }
   }

@@ -19,8 +19,8 @@ import {
 import type { LoadState } from '../../sources/start-checks/trial.ts'
 import {
   type FindingReporter,
-  type Instead,
-  reportDenied,
+  type CureOverrides,
+  reportIfUnreadable,
   reportUnreadable,
 } from '../../sources/finding.ts'
 import type { OffsetSpan } from '../../sources/losses/missing-offsets.ts'
@@ -30,12 +30,12 @@ import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'
 import type { SoundBatch } from './log.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { verifyLoad } from '../../sources/start-checks/findings.ts'
-import { ProducerReplay, type PassedMarker } from './replay.ts'
+import { ProducerReplay, type ReplayedMarker } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { isBeforeProducers } from './writer-era.ts'
-import { BesideWriter } from './writer-steps.ts'
+import { LiveWriterFilter } from './writer-steps.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 
 /**
@@ -51,7 +51,7 @@ export interface PartitionTask {
    * The state that the log directory's files give the partition, or undefined if it is in no log
    * directory.
    */
-  readonly root: PartitionInRoot | undefined
+  readonly logDir: PartitionInLogDir | undefined
   /**
    * Whether to load a damaged partition in memory, to find out what a broker would do with it. The
    * default is true.
@@ -64,7 +64,7 @@ export interface PartitionTask {
   readonly onlySegment?: bigint | undefined
 }
 
-export interface PartitionInRoot extends LoadState {
+export interface PartitionInLogDir extends LoadState {
   /**
    * Whether the log was closed cleanly: the broker shut down cleanly, and a shutdown trims the
    * indexes of this partition.
@@ -117,7 +117,7 @@ export interface PartitionReport {
    * The remedies that replace the plain hints to run `recover` or `reindex`, if those would not
    * work for this partition.
    */
-  readonly instead: Instead
+  readonly instead: CureOverrides
 }
 
 /** The batches that worker threads have verified before the main walk reaches them. */
@@ -142,9 +142,9 @@ export function* verifyPartition(
   watcher?: PartitionWatcher,
 ): Generator<number, PartitionReport, void> {
   reporter.takeCodes()
-  const ofFiles = new BesideWriter(fileSystem, task.dir, reporter)
-  const files = listPartition(fileSystem, task.dir, ofFiles)
-  const verification = new PartitionVerification(fileSystem, task, files, ofFiles)
+  const filteredReporter = new LiveWriterFilter(fileSystem, task.dir, reporter)
+  const files = listPartition(fileSystem, task.dir, filteredReporter)
+  const verification = new PartitionVerification(fileSystem, task, files, filteredReporter)
   let report: Omit<PartitionReport, 'instead'>
   try {
     report = yield* verification.run(ahead, watcher)
@@ -153,7 +153,7 @@ export function* verifyPartition(
   }
   const instead =
     task.onlySegment === undefined && task.load !== false
-      ? verifyLoad(fileSystem, task.dir, task.root, reporter, task.isOfNewerKafka)
+      ? verifyLoad(fileSystem, task.dir, task.logDir, reporter, task.isOfNewerKafka)
       : {}
   reporter.flush()
   return { ...report, instead }
@@ -163,10 +163,13 @@ export function* verifyPartition(
  * Whether a broker would serve a segment without recovering it. After a crash, it recovers the
  * segment with the recovery point and all later ones.
  */
-function isTrusted(root: PartitionInRoot | undefined, nextBaseOffset: bigint | undefined): boolean {
-  if (root === undefined) return false
-  const isFlushed = nextBaseOffset !== undefined && nextBaseOffset <= (root.recoveryPoint ?? 0n)
-  return root.wasClosed || isFlushed
+function isTrusted(
+  logDir: PartitionInLogDir | undefined,
+  nextBaseOffset: bigint | undefined,
+): boolean {
+  if (logDir === undefined) return false
+  const isFlushed = nextBaseOffset !== undefined && nextBaseOffset <= (logDir.recoveryPoint ?? 0n)
+  return logDir.wasClosed || isFlushed
 }
 
 class PartitionVerification {
@@ -178,9 +181,9 @@ class PartitionVerification {
   readonly #epochs: EpochCheck
   readonly #headers: HeaderCheck
   /** The offsets of the snapshots that the walk has not reached yet, in ascending order. */
-  readonly #ahead: bigint[]
+  readonly #pendingSnapshots: bigint[]
   readonly #readable = new Set<bigint>()
-  #expected: bigint | undefined
+  #expectedOffset: bigint | undefined
   readonly #logStartOffset: bigint
   #lastEpoch = -1
   /**
@@ -203,7 +206,7 @@ class PartitionVerification {
     const startOffset = files.segments[0]?.baseOffset ?? 0n
     // The coordinators of the internal topics give their batches no sequence numbers.
     const checkSequences = !basename(resolve(task.dir)).startsWith('__')
-    const { logStartOffset } = storedOffsetsOf(unlisted(fileSystem), task.dir, task.root)
+    const { logStartOffset } = storedOffsetsOf(unlisted(fileSystem), task.dir, task.logDir)
     this.#logStartOffset = logStartOffset ?? 0n
     this.#replay = new ProducerReplay({
       startOffset,
@@ -218,9 +221,9 @@ class PartitionVerification {
       reporter,
     )
     this.#headers = HeaderCheck.ofPartition(fileSystem, task.dir)
-    this.#ahead = [...files.snapshots]
-    while (this.#ahead[0] !== undefined && this.#ahead[0] <= startOffset) {
-      const offset = this.#ahead.shift() ?? 0n
+    this.#pendingSnapshots = [...files.snapshots]
+    while (this.#pendingSnapshots[0] !== undefined && this.#pendingSnapshots[0] <= startOffset) {
+      const offset = this.#pendingSnapshots.shift() ?? 0n
       const entries = this.#readSnapshot(offset)
       if (offset === startOffset && offset > 0n && entries !== undefined) this.#replay.seed(entries)
     }
@@ -231,7 +234,7 @@ class PartitionVerification {
     watcher: PartitionWatcher | undefined,
   ): Generator<number, Omit<PartitionReport, 'instead'>, void> {
     const { segments } = this.#files
-    const { root, deep, isOfNewerKafka, onlySegment } = this.#task
+    const { logDir, deep, isOfNewerKafka, onlySegment } = this.#task
     const topicId = this.#readTopicId()
     const sums = {
       bytes: 0,
@@ -247,7 +250,7 @@ class PartitionVerification {
     let isIntact = true
     const gaps: OffsetSpan[] = []
     const lacksTimeIndexes =
-      root?.mayLackTimeIndexes === true && segments.every(({ hasTimeIndex }) => !hasTimeIndex)
+      logDir?.mayLackTimeIndexes === true && segments.every(({ hasTimeIndex }) => !hasTimeIndex)
     for (const [i, files] of segments.entries()) {
       if (onlySegment !== undefined && files.baseOffset !== onlySegment) continue
       const nextBaseOffset = segments[i + 1]?.baseOffset
@@ -260,9 +263,9 @@ class PartitionVerification {
         {
           files,
           nextBaseOffset,
-          expectedOffset: this.#expected,
-          wasClosed: root?.wasClosed ?? false,
-          servedFrom: isTrusted(root, nextBaseOffset) ? this.#logStartOffset : undefined,
+          expectedOffset: this.#expectedOffset,
+          wasClosed: logDir?.wasClosed ?? false,
+          servedFrom: isTrusted(logDir, nextBaseOffset) ? this.#logStartOffset : undefined,
           mayLackTimeIndex: lacksTimeIndexes,
           deep,
           isOfNewerKafka,
@@ -310,7 +313,7 @@ class PartitionVerification {
     if (isIntact) watcher?.complete()
     // If the last segment could not be read, the log end is unknown, so the checks against it are
     // skipped below.
-    const isBefore = isBeforeProducers(
+    const predatesProducers = isBeforeProducers(
       this.#fileSystem,
       this.#task.dir,
       this.#files,
@@ -318,7 +321,7 @@ class PartitionVerification {
     )
     if (!isUnreadable) {
       this.#compareSnapshots(logEndOffset)
-      if (!isBefore) this.#checkSnapshotNames(logEndOffset)
+      if (!predatesProducers) this.#checkSnapshotNames(logEndOffset)
       this.#epochs.end({
         start: highest(segments[0]?.baseOffset ?? 0n, this.#logStartOffset),
         logEndOffset,
@@ -344,7 +347,7 @@ class PartitionVerification {
       tailBytes: sums.tailBytes,
       zeroTailBytes: sums.zeroTailBytes,
       hasSnapshotAtEnd: this.#files.snapshots.includes(logEndOffset),
-      isBeforeProducers: isBefore,
+      isBeforeProducers: predatesProducers,
       topicId,
     }
   }
@@ -353,17 +356,17 @@ class PartitionVerification {
     this.#headers.close()
   }
 
-  #batch(sound: SoundBatch, file: string): PassedMarker | undefined {
+  #batch(sound: SoundBatch, file: string): ReplayedMarker | undefined {
     const { baseOffset, nextOffset } = sound
     this.#compareSnapshots(baseOffset)
-    const expected = this.#expected ?? this.#files.segments[0]?.baseOffset ?? 0n
+    const expected = this.#expectedOffset ?? this.#files.segments[0]?.baseOffset ?? 0n
     if (baseOffset > expected && !this.#hasDamage) {
       this.#gaps.count++
       this.#gaps.offsets += baseOffset - expected
       this.#gaps.first ??= sound
     }
     this.#hasDamage = false
-    this.#expected = nextOffset
+    this.#expectedOffset = nextOffset
     this.#lastEpoch = sound.leaderEpoch
     // A broker forgets the epochs below the log start offset.
     if (nextOffset > this.#logStartOffset) this.#epochs.batch(sound, file)
@@ -396,8 +399,12 @@ class PartitionVerification {
    * Compares every snapshot up to `offset` with the producer state that the log has at that point.
    */
   #compareSnapshots(offset: bigint): void {
-    for (let next = this.#ahead[0]; next !== undefined && next <= offset; next = this.#ahead[0]) {
-      this.#ahead.shift()
+    for (
+      let next = this.#pendingSnapshots[0];
+      next !== undefined && next <= offset;
+      next = this.#pendingSnapshots[0]
+    ) {
+      this.#pendingSnapshots.shift()
       const entries = this.#readSnapshot(next)
       if (entries === undefined) continue
       this.#replay.compare(next, entries, snapshotPath(this.#task.dir, next))
@@ -407,7 +414,7 @@ class PartitionVerification {
   #checkSnapshotNames(logEndOffset: bigint): void {
     const { segments, snapshots } = this.#files
     const { dir } = this.#task
-    for (const offset of this.#ahead) this.#readSnapshot(offset) // beyond the log end: only by itself
+    for (const offset of this.#pendingSnapshots) this.#readSnapshot(offset) // beyond the log end: only by itself
     const bases = segments.map(({ baseOffset }) => baseOffset)
     const start = highest(bases[0] ?? 0n, this.#logStartOffset)
     const known = new Set(bases)
@@ -446,7 +453,7 @@ class PartitionVerification {
       return topicId
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
-      if (reportDenied(this.#reporter, path, error)) return undefined
+      if (reportIfUnreadable(this.#reporter, path, error)) return undefined
       this.#reporter.report('K8-metadata-format', { file: path }, error.message)
       return undefined
     }

@@ -3,14 +3,14 @@ import { basename, join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { type FileSystem, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
-import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../../sources/parallel/chunks.ts'
-import type { PartitionInRoot, PartitionTask } from './partition.ts'
+import { CHECKSUM_CHUNK_BYTES, planChunks, type ChunkPlan } from '../../sources/parallel/chunks.ts'
+import type { PartitionInLogDir, PartitionTask } from './partition.ts'
 import {
   type PartitionPath,
   type ResolvedPath,
   resolveEach,
 } from '../../sources/locate/resolve-path.ts'
-import { RootFiles } from './root.ts'
+import { LogDirCheck } from './root.ts'
 
 interface PlannedLog {
   readonly path: string
@@ -25,13 +25,13 @@ interface PlannedPartition {
   readonly dir: string
   readonly name: string
   /** The log directory of the partition, or undefined if it is in none. */
-  readonly root: string | undefined
+  readonly logDir: string | undefined
   readonly logs: readonly PlannedLog[]
   readonly bytes: number
   readonly isFile: boolean
 }
 
-export interface PlanOptions {
+export interface VerifyPlanOptions {
   readonly deep: boolean
   readonly threads: number
   /** The size of the chunks in bytes. The default is {@link CHUNK_BYTES}. */
@@ -53,25 +53,25 @@ export interface VerifyPlan {
  * thread busy after all others have finished is split into chunks instead. All threads then check
  * the batches in those chunks, and the main walk makes the remaining checks.
  */
-export function planUnits(
+export function planVerifyWork(
   fileSystem: FileSystem,
   paths: readonly (string | ResolvedPath)[],
-  options: PlanOptions,
+  options: VerifyPlanOptions,
 ): VerifyPlan {
-  const { deep, threads, chunkBytes = CHUNK_BYTES } = options
+  const { deep, threads, chunkBytes = CHECKSUM_CHUNK_BYTES } = options
   const planned = new Map<string, PlannedPartition>()
   for (const target of resolveEach(paths, fileSystem)) {
     for (const each of partitionsOf(fileSystem, target)) planned.set(each.dir, each)
   }
-  const filesOf = memoized((root: string) => new RootFiles(fileSystem, root, silent()))
-  const inRoot = (
-    root: string | undefined,
+  const filesOf = memoized((logDir: string) => new LogDirCheck(fileSystem, logDir, silent()))
+  const inLogDir = (
+    logDir: string | undefined,
     name: string,
     logs: readonly PlannedLog[],
-  ): PartitionInRoot | undefined =>
-    root === undefined
+  ): PartitionInLogDir | undefined =>
+    logDir === undefined
       ? undefined
-      : filesOf(root).of({ name, logNames: logs.map(({ path }) => basename(path)) })
+      : filesOf(logDir).stateOf({ name, logNames: logs.map(({ path }) => basename(path)) })
   const all = [...planned.values()]
   const share = all.reduce((sum, { bytes }) => sum + bytes, 0) / threads
   const isLarge = ({ bytes, isFile }: PlannedPartition): boolean =>
@@ -80,11 +80,11 @@ export function planUnits(
   return {
     partitions: all
       .filter((each) => !isLarge(each))
-      .map(({ dir, name, root, logs }) => ({
+      .map(({ dir, name, logDir, logs }) => ({
         dir,
         deep,
-        isOfNewerKafka: root !== undefined && filesOf(root).newerKafka !== undefined,
-        root: inRoot(root, name, logs),
+        isOfNewerKafka: logDir !== undefined && filesOf(logDir).newerKafka !== undefined,
+        logDir: inLogDir(logDir, name, logs),
       })),
     chunks: planChunks(largeLogs, { deep, chunkBytes }),
   }
@@ -94,12 +94,12 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
   switch (target.kind) {
     case 'file': {
       if (!target.name.endsWith(LOG_SUFFIX)) return []
-      const log = plannedLog(fileSystem, target.shown, offsetOfFileName(target.name))
+      const log = plannedLog(fileSystem, target.displayPath, offsetOfFileName(target.name))
       return [
         {
           dir: log.path,
           name: target.name,
-          root: undefined,
+          logDir: undefined,
           logs: [log],
           bytes: log.size,
           isFile: true,
@@ -113,7 +113,7 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
         .toSorted((a, b) => (a.name < b.name ? -1 : 1))
         .map((each) => planned(fileSystem, each, target.dir))
     case 'partition':
-      return [planned(fileSystem, target, target.root)]
+      return [planned(fileSystem, target, target.logDir)]
   }
 }
 
@@ -130,12 +130,12 @@ export function bytesToVerify(
 
 function planned(
   fileSystem: FileSystem,
-  { shown: dir, name, logNames }: PartitionPath,
-  root: string | undefined,
+  { displayPath: dir, name, logNames }: PartitionPath,
+  logDir: string | undefined,
 ): PlannedPartition {
   const logs = logNames.map((log) => plannedLog(fileSystem, join(dir, log), offsetOfFileName(log)))
   const bytes = logs.reduce((sum, { size }) => sum + size, 0)
-  return { dir, name, root, logs, bytes, isFile: false }
+  return { dir, name, logDir, logs, bytes, isFile: false }
 }
 
 function plannedLog(

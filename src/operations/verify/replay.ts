@@ -45,7 +45,7 @@ interface OlderState {
 }
 
 /** A transaction marker that the replay has seen, with the state at that point. */
-export interface PassedMarker {
+export interface ReplayedMarker {
   readonly producerId: bigint
   readonly offset: bigint
   readonly isAbort: boolean
@@ -106,7 +106,7 @@ export class ProducerReplay {
   #gapEnd: bigint
   #nextOffset: bigint
   /** Whether the replay has stopped, because the log has too many producers. */
-  #isOff = false
+  #isDisabled = false
   /** The entries of the newest snapshot that was compared. */
   #snapshot: readonly ProducerSnapshotEntry[] = []
 
@@ -158,16 +158,16 @@ export class ProducerReplay {
   apply(
     { batch, position, baseOffset, lastOffset, nextOffset }: SoundBatch,
     file: string,
-  ): PassedMarker | undefined {
-    if (baseOffset > this.#nextOffset) this.#gap(baseOffset)
+  ): ReplayedMarker | undefined {
+    if (baseOffset > this.#nextOffset) this.#noteGap(baseOffset)
     this.#nextOffset = nextOffset
-    if (this.#isOff) return undefined
+    if (this.#isDisabled) return undefined
     if (!batch.hasProducerId) {
       // A mirror writes empty batches for the offsets that it missed.
-      if (batch.count === 0) this.#gap(nextOffset)
+      if (batch.count === 0) this.#noteGap(nextOffset)
       return undefined
     }
-    const say = (code: FindingCode, message: string): void => {
+    const report = (code: FindingCode, message: string): void => {
       this.#reporter.report(
         code,
         { file, position, offset: baseOffset },
@@ -176,9 +176,9 @@ export class ProducerReplay {
     }
     // A broker that replays the log begins at the log start offset, so its snapshots may or may not
     // include this batch.
-    if (baseOffset < this.#logStartOffset) this.#gap(nextOffset)
-    if (batch.isControl) return this.#marker(batch, baseOffset, say)
-    this.#data(batch, baseOffset, lastOffset, say)
+    if (baseOffset < this.#logStartOffset) this.#noteGap(nextOffset)
+    if (batch.isControl) return this.#applyMarker(batch, baseOffset, report)
+    this.#applyData(batch, baseOffset, lastOffset, report)
     return undefined
   }
 
@@ -186,7 +186,7 @@ export class ProducerReplay {
     this.#history.damaged()
   }
 
-  #gap(end: bigint): void {
+  #noteGap(end: bigint): void {
     this.#hasGap = true
     this.#gapEnd = end
   }
@@ -195,7 +195,7 @@ export class ProducerReplay {
     let producer = this.#producers.get(producerId)
     if (producer !== undefined) return producer
     if (this.#producers.size >= MAX_PRODUCERS) {
-      this.#isOff = true
+      this.#isDisabled = true
       this.#reporter.report(
         'S3-not-checked',
         { file },
@@ -215,16 +215,16 @@ export class ProducerReplay {
     return producer
   }
 
-  #data(
+  #applyData(
     batch: Batch,
     baseOffset: bigint,
     lastOffset: bigint,
-    say: (code: FindingCode, message: string) => void,
+    report: (code: FindingCode, message: string) => void,
   ): void {
     const producer = this.#producer(batch.producerId, batch.place.file ?? '')
     const { producerEpoch, baseSequence, lastSequence } = batch
     if (producerEpoch < producer.producerEpoch) {
-      say('L16-producer-epoch', `has epoch ${producerEpoch} after ${producer.producerEpoch}`)
+      report('L16-producer-epoch', `has epoch ${producerEpoch} after ${producer.producerEpoch}`)
     }
     if (
       this.#checkSequences &&
@@ -237,11 +237,11 @@ export class ProducerReplay {
       batch.count !== 0 &&
       batch.maxTimestamp - producer.timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS
     ) {
-      say('L16-sequence-gap', `has sequence ${baseSequence} after ${producer.lastSequence}`)
+      report('L16-sequence-gap', `has sequence ${baseSequence} after ${producer.lastSequence}`)
     }
     const open = producer.currentTxnFirstOffset
     if (!batch.isTransactional && open >= this.#gapEnd) {
-      say(
+      report(
         'L17-not-transactional',
         `has a batch that is not transactional while its transaction since offset ${open} is open`,
       )
@@ -265,18 +265,18 @@ export class ProducerReplay {
     }
   }
 
-  #marker(
+  #applyMarker(
     batch: Batch,
     offset: bigint,
-    say: (code: FindingCode, message: string) => void,
-  ): PassedMarker | undefined {
+    report: (code: FindingCode, message: string) => void,
+  ): ReplayedMarker | undefined {
     const read = readMarker(batch)
     // The cleaner leaves an emptied control batch as a trace of its producer. An unknown marker of
     // a newer Kafka gives just as little information.
     if (batch.count === 0 || (read === undefined && this.#isOfNewerKafka)) {
       this.#producer(batch.producerId, batch.place.file ?? '')
       // The marker counts as a missing offset, because a snapshot may still reflect what it said.
-      this.#gap(offset + 1n)
+      this.#noteGap(offset + 1n)
     }
     const firstBatch = this.#history.marker(
       batch.producerId,
@@ -287,13 +287,13 @@ export class ProducerReplay {
     const { marker, timestamp } = read
     const producer = this.#producer(batch.producerId, batch.place.file ?? '')
     if (batch.producerEpoch < producer.producerEpoch) {
-      say(
+      report(
         'L16-producer-epoch',
         `has a marker of epoch ${batch.producerEpoch} after ${producer.producerEpoch}`,
       )
     }
     if (marker.coordinatorEpoch < producer.coordinatorEpoch) {
-      say(
+      report(
         'L19-coordinator-epoch',
         `has a marker of coordinator epoch ${marker.coordinatorEpoch} after ${producer.coordinatorEpoch}`,
       )
@@ -331,9 +331,9 @@ export class ProducerReplay {
 
   /** Compares the replayed state with the snapshot at `offset`, which the walk has just reached. */
   compare(offset: bigint, entries: readonly ProducerSnapshotEntry[], file: string): void {
-    if (offset > this.#nextOffset) this.#gap(offset)
-    if (this.#isOff) return
-    const say = (code: FindingCode, message: string): void => {
+    if (offset > this.#nextOffset) this.#noteGap(offset)
+    if (this.#isDisabled) return
+    const report = (code: FindingCode, message: string): void => {
       this.#reporter.report(code, { file, offset }, message)
     }
     const before = this.#snapshot
@@ -343,10 +343,10 @@ export class ProducerReplay {
     // checked against the markers.
     if (isNotReplayed || this.#gapEnd > 0n) {
       const contradiction = this.#history.contradiction(entries, this.#gapEnd)
-      if (contradiction !== undefined) say('S3-transaction-state', contradiction)
+      if (contradiction !== undefined) report('S3-transaction-state', contradiction)
     }
     if (isNotReplayed) {
-      say(
+      report(
         'S3-not-replayed',
         'repeats the state of the previous snapshot, which Kafka leaves when it truncates a log whose producers have all expired',
       )
@@ -360,10 +360,10 @@ export class ProducerReplay {
       const difference = this.#difference(entry)
       if (difference === undefined) continue
       if (this.#isOlderState(entry)) olderEntries++
-      else say('S3-state-mismatch', `producer ${entry.producerId}: ${difference}`)
+      else report('S3-state-mismatch', `producer ${entry.producerId}: ${difference}`)
     }
     if (olderEntries > 0) {
-      say(
+      report(
         'S3-older-writer',
         `${olderEntries} producers have the state after a transaction marker that brokers of 0.11 to 2.1 kept`,
       )
@@ -371,7 +371,7 @@ export class ProducerReplay {
     for (const [producerId, producer] of this.#producers) {
       if (present.has(producerId)) continue
       if (producer.currentTxnFirstOffset >= this.#gapEnd && this.#isExact) {
-        say(
+        report(
           'S3-missing-producer',
           `producer ${producerId} has an open transaction since offset ${producer.currentTxnFirstOffset} and is not in the snapshot`,
         )

@@ -12,32 +12,41 @@ import {
   type FileSystem,
   hasLiveWriter,
   isBlankCheckpoint,
-  isDataRoot,
+  isLogDir,
   isFolder,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
   type MetaProperties,
   type OffsetLookup,
   offsetOfFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   readMetaProperties,
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  REPLACED_TOPICS_FOLDER,
+  REPLACED_TOPICS_DIR,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   salvagedStarts,
   topicIdIn,
 } from '../../storage/index.ts'
-import { type FindingCode, FindingReporter, RECOVER, reportDenied } from '../../sources/finding.ts'
-import type { PartitionInRoot, PartitionReport } from './partition.ts'
+import {
+  type FindingCode,
+  FindingReporter,
+  RECOVER,
+  reportIfUnreadable,
+} from '../../sources/finding.ts'
+import type { PartitionInLogDir, PartitionReport } from './partition.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { type Siblings, siblingsOn } from '../../sources/locate/topic-ids.ts'
 import { metaProblem } from '../../sources/start-checks/data-root.ts'
-import { identityHint, modeAmong, rootsOfNode } from '../../sources/start-checks/log-directories.ts'
+import {
+  identityHint,
+  modeAmong,
+  logDirsOfNode,
+} from '../../sources/start-checks/log-directories.ts'
 import {
   type LoadedMetadata,
   loadedNode,
@@ -48,15 +57,18 @@ import {
   readableMetadata,
 } from '../../sources/start-checks/metadata-log.ts'
 import { mayLackTopics, type NewerKafka } from '../../sources/start-checks/newer-kafka.ts'
-import { checkStray, type PlacedRoot, strayHint } from '../../sources/start-checks/placement.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { checkStray, type PlacedLogDir, strayHint } from '../../sources/start-checks/placement.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
-import { type MetadataMode, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
+import {
+  type MetadataMode,
+  modeOfShutdownMarker,
+} from '../../internal-topics/placement/zookeeper.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
@@ -66,9 +78,9 @@ import { bestEffort } from '../../base/machine-failure.ts'
  *
  * Kafka: LogManager.loadLogs
  */
-const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
+const NON_PARTITION_DIRS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_DIR]
 
-export const ROOT_FILE_NAMES: readonly string[] = [
+export const LOG_DIR_FILE_NAMES: readonly string[] = [
   CLEAN_SHUTDOWN_NAME,
   META_PROPERTIES_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -82,7 +94,7 @@ export const ROOT_FILE_NAMES: readonly string[] = [
  * their faults. The caller then lists the partitions with `partitions`, passes the report of each
  * to `check`, and ends with `checkNames`.
  */
-export class RootFiles implements PlacedRoot {
+export class LogDirCheck implements PlacedLogDir {
   readonly dir: string
   readonly wasClosed: boolean
   readonly meta: MetaProperties | undefined
@@ -90,9 +102,9 @@ export class RootFiles implements PlacedRoot {
    * Whether the directory has the files of a broker, and is not just a directory of copied
    * partitions.
    */
-  readonly isBrokers: boolean
+  readonly isBrokerDir: boolean
   /** The names of the partition directories. It is empty until `partitions` has listed them. */
-  folders: readonly string[] = []
+  partitionDirNames: readonly string[] = []
   /** The paths of the checked partition directories that have a topic id. */
   readonly replicas: string[] = []
   /**
@@ -111,7 +123,7 @@ export class RootFiles implements PlacedRoot {
    */
   readonly #salvagedStarts: OffsetLookup | undefined
   readonly #highWatermarks: ReadonlyMap<string, bigint>
-  readonly #cleaned: ReadonlyMap<string, bigint>
+  readonly #cleanerOffsets: ReadonlyMap<string, bigint>
   /**
    * The Kafka releases with ZooKeeper that may have written the directory, as text for a message.
    * It is undefined for KRaft, and if they are unknown.
@@ -141,7 +153,7 @@ export class RootFiles implements PlacedRoot {
     logs = metadataLogs(fileSystem),
   ) {
     this.#logs = logs
-    this.#node = loadedNode(fileSystem, [dir, ...rootsOfNode(fileSystem, dir, named)], logs)
+    this.#node = loadedNode(fileSystem, [dir, ...logDirsOfNode(fileSystem, dir, named)], logs)
     this.dir = dir
     this.#fileSystem = fileSystem
     this.#reporter = reporter
@@ -153,13 +165,13 @@ export class RootFiles implements PlacedRoot {
     const isDenied = this.#denied.has(LOG_START_OFFSET_CHECKPOINT_NAME)
     this.#salvagedStarts = hasStarts || isDenied ? undefined : salvagedStarts(fileSystem, dir)
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
-    this.#cleaned = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
-    this.isBrokers = isDataRoot(fileSystem, dir)
+    this.#cleanerOffsets = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
+    this.isBrokerDir = isLogDir(fileSystem, dir)
     // A failed read is ignored here, because the files that show the mode have checks of their own,
     // which report it.
     this.#mode = bestEffort(() => modeAmong(fileSystem, dir, named)) ?? 'unknown'
     this.meta = this.#readMeta(named)
-    this.#olderReleases = this.isBrokers
+    this.#olderReleases = this.isBrokerDir
       ? zooKeeperReleases(fileSystem, dir, { mode: this.#mode, meta: this.meta })
       : undefined
   }
@@ -172,7 +184,7 @@ export class RootFiles implements PlacedRoot {
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
       this.#unread.add(path)
-      if (reportDenied(this.#reporter, path, error)) {
+      if (reportIfUnreadable(this.#reporter, path, error)) {
         this.#denied.add(name)
         return new Map()
       }
@@ -201,19 +213,19 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  #readMeta(roots: readonly string[]): MetaProperties | undefined {
+  #readMeta(logDirs: readonly string[]): MetaProperties | undefined {
     const path = join(this.dir, META_PROPERTIES_NAME)
     const isKraft = this.#mode === 'kraft'
-    const say = (problem: string): void =>
+    const reportFinding = (problem: string): void =>
       this.#reporter.report(
         'K10-meta-properties',
         { file: path },
         `a broker does not start with it: ${problem}`,
-        identityHint(this.#fileSystem, this.dir, roots),
+        identityHint(this.#fileSystem, this.dir, logDirs),
       )
     if (!this.#fileSystem.exists(path)) {
-      if (!this.isBrokers) return undefined
-      if (isKraft) say('No readable meta.properties files found')
+      if (!this.isBrokerDir) return undefined
+      if (isKraft) reportFinding('No readable meta.properties files found')
       else
         this.#reporter.report(
           'K36-no-meta-properties',
@@ -230,33 +242,36 @@ export class RootFiles implements PlacedRoot {
       if (
         !isKraft &&
         meta.nodeId === undefined &&
-        stoppedBy(this.#fileSystem, this.dir) === 'zookeeper'
+        modeOfShutdownMarker(this.#fileSystem, this.dir) === 'zookeeper'
       ) {
         this.#reporter.report(
           'K37-no-broker-id',
           { file: path },
           'the file has no broker.id; Kafka 3.9 with ZooKeeper adds it, but older releases may not start',
-          identityHint(this.#fileSystem, this.dir, roots),
+          identityHint(this.#fileSystem, this.dir, logDirs),
         )
-      } else if (problem !== undefined) say(problem)
+      } else if (problem !== undefined) reportFinding(problem)
       return problem === undefined ? meta : undefined
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
-      if (!reportDenied(this.#reporter, path, error)) say(error.message)
+      if (!reportIfUnreadable(this.#reporter, path, error)) reportFinding(error.message)
       return undefined
     }
   }
 
   /** Returns the state that this log directory's files give a partition. */
-  of({ name: partition, logNames }: Pick<PartitionPath, 'name' | 'logNames'>): PartitionInRoot {
+  stateOf({
+    name: partition,
+    logNames,
+  }: Pick<PartitionPath, 'name' | 'logNames'>): PartitionInLogDir {
     // A shutdown does not close the logs of deleted and stray partitions, nor, since Kafka 4.4, the
     // metadata log.
     const isClosed =
-      this.wasClosed && setAside(partition) === undefined && partition !== METADATA_FOLDER
+      this.wasClosed && retiredSuffixOf(partition) === undefined && partition !== METADATA_DIR_NAME
     return {
       wasClosed: isClosed,
       cleanShutdown: this.wasClosed,
-      logStartOffset: this.isBrokers
+      logStartOffset: this.isBrokerDir
         ? (this.#salvagedStarts ?? this.#logStarts).get(checkpointName(partition))
         : undefined,
       recoveryPoint: this.#recoveryPoints.get(checkpointName(partition)),
@@ -284,9 +299,9 @@ export class RootFiles implements PlacedRoot {
         }
       } else {
         // A symbolic link counts as a partition too, because brokers follow it.
-        if (parsePartitionFolder(name) !== undefined) names.push(name)
-        else if (OWN_FOLDERS.includes(name)) continue
-        else if (!this.isBrokers) reportUnchecked(this.#fileSystem, path, this.#reporter)
+        if (parsePartitionDir(name) !== undefined) names.push(name)
+        else if (NON_PARTITION_DIRS.includes(name)) continue
+        else if (!this.isBrokerDir) reportUnchecked(this.#fileSystem, path, this.#reporter)
         else {
           this.#reporter.report(
             'K11-stray-folder',
@@ -296,7 +311,7 @@ export class RootFiles implements PlacedRoot {
         }
       }
     }
-    this.folders = names
+    this.partitionDirNames = names
     return names
   }
 
@@ -305,7 +320,7 @@ export class RootFiles implements PlacedRoot {
    * its cluster if the node has not learned of the topic.
    */
   layoutFor(partition: string, cluster: NodeLayout | undefined): NodeLayout {
-    const { topic = '' } = parsePartitionFolder(partition) ?? {}
+    const { topic = '' } = parsePartitionDir(partition) ?? {}
     if (cluster !== undefined) this.#node.join(cluster)
     return cluster === undefined || this.#node.topic(topic) !== undefined ? this.#node : cluster
   }
@@ -317,14 +332,14 @@ export class RootFiles implements PlacedRoot {
   check(report: PartitionReport): void {
     const { partition, logEndOffset, firstBaseOffset = 0n, activeBaseOffset = 0n } = report
     if (report.topicId !== undefined) this.replicas.push(join(this.dir, partition))
-    const aside = setAside(partition)
-    if (aside !== undefined) {
+    const retiredSuffix = retiredSuffixOf(partition)
+    if (retiredSuffix !== undefined) {
       const dir = join(this.dir, partition)
       const hint =
-        aside === '-stray'
+        retiredSuffix === '-stray'
           ? strayHint(this.#nodeMetadata, { dir, topicId: report.topicId })
           : undefined
-      this.#reporter.report('K13-set-aside', { file: dir }, ASIDE[aside], hint)
+      this.#reporter.report('K13-set-aside', { file: dir }, RETIRED_MESSAGES[retiredSuffix], hint)
       return
     }
     // The partition's files are in a subdirectory, which was reported and explains everything that
@@ -336,7 +351,12 @@ export class RootFiles implements PlacedRoot {
     this.#checkSalvagedStart(report)
     if (!report.isEndKnown) return
     const name = checkpointName(partition)
-    const say = (code: FindingCode, file: string, offset: bigint, message: string): void => {
+    const reportFinding = (
+      code: FindingCode,
+      file: string,
+      offset: bigint,
+      message: string,
+    ): void => {
       // The checkpoint is read again, because a running broker may have truncated the log and
       // rewritten it meanwhile.
       if (this.#node.currentViewOf(resolve(this.dir)).checkpoint(file).get(name) !== offset) return
@@ -352,33 +372,33 @@ export class RootFiles implements PlacedRoot {
     if (logStart !== undefined && report.firstBaseOffset !== undefined) {
       if (logStart > logEndOffset) {
         const message = `log start ${logStart} is beyond the log end ${logEndOffset}`
-        say('K2-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
+        reportFinding('K2-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
       } else if (logStart <= firstBaseOffset && !this.#isTiered(partition)) {
         const message = `log start ${logStart} is not above the first segment's base ${firstBaseOffset}`
-        say('K3-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
+        reportFinding('K3-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
       }
     }
     const start = logStart !== undefined && logStart > firstBaseOffset ? logStart : firstBaseOffset
     const recoveryPoint = this.#recoveryPoints.get(name)
     if (recoveryPoint !== undefined && (recoveryPoint < 0n || recoveryPoint > logEndOffset)) {
       const message = `recovery point ${recoveryPoint} is not within 0 to ${logEndOffset}`
-      say('K1-recovery-point', RECOVERY_POINT_CHECKPOINT_NAME, recoveryPoint, message)
+      reportFinding('K1-recovery-point', RECOVERY_POINT_CHECKPOINT_NAME, recoveryPoint, message)
     }
     const highWatermark = this.#highWatermarks.get(name)
     if (highWatermark !== undefined && (highWatermark < start || highWatermark > logEndOffset)) {
       const message = `high watermark ${highWatermark} is not within ${start} to ${logEndOffset}`
-      say('K4-high-watermark', REPLICATION_OFFSET_CHECKPOINT_NAME, highWatermark, message)
+      reportFinding('K4-high-watermark', REPLICATION_OFFSET_CHECKPOINT_NAME, highWatermark, message)
     }
-    const cleaned = this.#cleaned.get(name)
+    const cleaned = this.#cleanerOffsets.get(name)
     if (cleaned !== undefined && (cleaned < start || cleaned > activeBaseOffset)) {
       const message = `the cleaner checkpoint is ${cleaned}, which is not within ${start} to ${activeBaseOffset}`
-      say('K5-cleaner-offset', CLEANER_OFFSET_CHECKPOINT_NAME, cleaned, message)
+      reportFinding('K5-cleaner-offset', CLEANER_OFFSET_CHECKPOINT_NAME, cleaned, message)
     }
     if (this.wasClosed) this.#checkClosed(report, start, recoveryPoint)
   }
 
   #checkSalvagedStart({ partition, firstBaseOffset }: PartitionReport): void {
-    if (!this.isBrokers) return
+    if (!this.isBrokerDir) return
     const offset = this.#salvagedStarts?.get(checkpointName(partition))
     if (offset === undefined || offset <= (firstBaseOffset ?? offset)) return
     // A new broker writes the file only after a minute.
@@ -413,13 +433,13 @@ export class RootFiles implements PlacedRoot {
    * backup.
    */
   #checkAge({ partition, maxTimestamp, records }: PartitionReport): void {
-    const { topic = '' } = parsePartitionFolder(partition) ?? {}
+    const { topic = '' } = parsePartitionDir(partition) ?? {}
     if (records === 0 || maxTimestamp < 0n) return
     const limit = expiryTimeOf(this.#node, topic, BigInt(Date.now()))
     if (limit !== undefined && maxTimestamp < limit) this.#expired.push(partition)
   }
 
-  #sayExpired(): void {
+  #reportExpired(): void {
     if (this.#expired.length === 0) return
     this.#reporter.report('K28-expired', { file: this.dir }, expiryText(this.#expired))
   }
@@ -440,7 +460,7 @@ export class RootFiles implements PlacedRoot {
     const { metadataDir } = this.#node
     if (metadataDir === undefined) return undefined
     const newer = this.#logs(metadataDir)?.newer
-    return newer && { ...newer, dir: join(metadataDir, METADATA_FOLDER) }
+    return newer && { ...newer, dir: join(metadataDir, METADATA_DIR_NAME) }
   }
 
   /** The metadata log in this or in another named log directory of the node. */
@@ -455,7 +475,7 @@ export class RootFiles implements PlacedRoot {
    */
   get #currentMetadata(): LoadedMetadata | undefined {
     const { metadataDir = this.dir } = this.#node
-    const files = fingerprint(this.#fileSystem, join(metadataDir, METADATA_FOLDER))
+    const files = fingerprint(this.#fileSystem, join(metadataDir, METADATA_DIR_NAME))
     if (this.#reread?.files !== files)
       this.#reread = { files, metadata: readableMetadata(this.#fileSystem, metadataDir) }
     return this.#reread.metadata
@@ -485,13 +505,13 @@ export class RootFiles implements PlacedRoot {
     const { metadata } = this
     if (metadata === undefined || metadata.failure !== undefined || mayLackTopics(metadata))
       return false
-    const ids = this.folders
-      .filter((name) => isLivePartitionFolder(name) && name !== METADATA_FOLDER)
+    const ids = this.partitionDirNames
+      .filter((name) => isLivePartitionDir(name) && name !== METADATA_DIR_NAME)
       .flatMap((name) => bestEffort(() => topicIdIn(this.#fileSystem, join(this.dir, name))) ?? [])
     if (ids.length < 2 || ids.some((id) => metadata.state.topics.has(id))) return false
     this.#reporter.report(
       'K27-foreign-metadata',
-      { file: join(this.dir, METADATA_FOLDER) },
+      { file: join(this.dir, METADATA_DIR_NAME) },
       `the metadata log lists none of the ${ids.length} partitions here, so a broker would rename all of them as strays`,
       metadataCure(this.#fileSystem, this.dir, [], undefined),
     )
@@ -501,10 +521,10 @@ export class RootFiles implements PlacedRoot {
   #checkTopicId({ partition, topicId, instead, records }: PartitionReport): void {
     const dir = join(this.dir, partition)
     const path = join(dir, PARTITION_METADATA_NAME)
-    if (!this.isBrokers) return
+    if (!this.isBrokerDir) return
     if (topicId !== undefined) {
       const metadata = this.#nodeMetadata
-      if (partition === METADATA_FOLDER || metadata === undefined) return
+      if (partition === METADATA_DIR_NAME || metadata === undefined) return
       if (this.#checkForeignMetadata()) return
       const isStrayIn = (loaded: LoadedMetadata | undefined): boolean => {
         let isStray = false
@@ -523,7 +543,7 @@ export class RootFiles implements PlacedRoot {
     }
     // The metadata log needs no `partition.metadata`, because its topic id is fixed, and formatting
     // does not write it.
-    if (partition === METADATA_FOLDER || this.#fileSystem.exists(path)) return
+    if (partition === METADATA_DIR_NAME || this.#fileSystem.exists(path)) return
     // With ZooKeeper, topics have ids only since Kafka 2.8, and even then not all of them.
     if (this.#mode !== 'kraft') {
       this.replicasWithoutId.push(dir)
@@ -556,7 +576,7 @@ export class RootFiles implements PlacedRoot {
       broken.push(`there is no producer snapshot at the log end ${logEndOffset}`)
     }
     const isPointKnown = !this.#denied.has(RECOVERY_POINT_CHECKPOINT_NAME)
-    if (recoveryPoint !== logEndOffset && isPointKnown && partition !== METADATA_FOLDER) {
+    if (recoveryPoint !== logEndOffset && isPointKnown && partition !== METADATA_DIR_NAME) {
       broken.push(
         `the recovery point is ${recoveryPoint ?? 'missing'}, but the log ends at ${logEndOffset}`,
       )
@@ -577,14 +597,14 @@ export class RootFiles implements PlacedRoot {
    * directory, if that explains what it lacks.
    */
   checkNames(partitions: ReadonlySet<string>): void {
-    this.#sayReleases()
-    this.#sayExpired()
+    this.#reportOlderRelease()
+    this.#reportExpired()
     this.#checkNode()
     const checkpoints = [
       [RECOVERY_POINT_CHECKPOINT_NAME, this.#recoveryPoints],
       [LOG_START_OFFSET_CHECKPOINT_NAME, this.#logStarts],
       [REPLICATION_OFFSET_CHECKPOINT_NAME, this.#highWatermarks],
-      [CLEANER_OFFSET_CHECKPOINT_NAME, this.#cleaned],
+      [CLEANER_OFFSET_CHECKPOINT_NAME, this.#cleanerOffsets],
     ] as const
     const names = new Set([...partitions].map(checkpointName))
     for (const [name, offsets] of checkpoints) {
@@ -603,7 +623,7 @@ export class RootFiles implements PlacedRoot {
   #isPlaced(name: string): boolean {
     const { nodeId } = this.meta ?? {}
     if (this.#nodeMetadata?.failure !== undefined) return false
-    const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
+    const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
     const replicas = this.#node.topic(topic)?.partitions.get(partition)?.replicas ?? []
     return nodeId !== undefined && replicas.includes(nodeId)
   }
@@ -614,10 +634,10 @@ export class RootFiles implements PlacedRoot {
    */
   #checkNode(): void {
     const { nodeId } = this.meta ?? {}
-    if (!this.isBrokers || nodeId === undefined || this.replicas.length === 0) return
+    if (!this.isBrokerDir || nodeId === undefined || this.replicas.length === 0) return
     // The registration of the node may be among the unknown records of a newer Kafka, which were
     // skipped.
-    if (this.metadata?.newer?.unknown !== undefined) return
+    if (this.metadata?.newer?.firstUnknown !== undefined) return
     const nodes = this.metadata === undefined ? [] : nodesIn(this.metadata)
     if (nodes.length === 0 || nodes.includes(nodeId)) return
     this.#reporter.report(
@@ -628,7 +648,7 @@ export class RootFiles implements PlacedRoot {
     )
   }
 
-  #sayReleases(): void {
+  #reportOlderRelease(): void {
     if (this.#olderReleases === undefined || this.meta === undefined) return
     const without = this.replicasWithoutId.length
     const ids =
@@ -643,9 +663,9 @@ export class RootFiles implements PlacedRoot {
   }
 }
 
-type Aside = '-delete' | '-stray'
+type RetiredSuffix = '-delete' | '-stray'
 
-const ASIDE: Readonly<Record<Aside, string>> = {
+const RETIRED_MESSAGES: Readonly<Record<RetiredSuffix, string>> = {
   '-delete': 'the partition was deleted, and a broker removes the directory at its next startup',
   '-stray':
     "a broker renamed the partition as a stray, because the cluster's metadata did not list it",
@@ -655,8 +675,8 @@ const ASIDE: Readonly<Record<Aside, string>> = {
  * Returns the suffix of a retired partition directory, which is no longer a replica, or undefined
  * for any other.
  */
-function setAside(partition: string): Aside | undefined {
-  const suffix = parsePartitionFolder(partition)?.suffix
+function retiredSuffixOf(partition: string): RetiredSuffix | undefined {
+  const suffix = parsePartitionDir(partition)?.suffix
   return suffix === '-delete' || suffix === '-stray' ? suffix : undefined
 }
 
@@ -665,8 +685,10 @@ function setAside(partition: string): Aside | undefined {
  * moving between log directories, has the plain name of its partition.
  */
 function checkpointName(partition: string): string {
-  const folder = parsePartitionFolder(partition)
-  return folder?.suffix === '-future' ? `${folder.topic}-${folder.partition}` : partition
+  const parsedName = parsePartitionDir(partition)
+  return parsedName?.suffix === '-future'
+    ? `${parsedName.topic}-${parsedName.partition}`
+    : partition
 }
 
 /**

@@ -14,32 +14,32 @@ import { bestEffort, isFailedRead } from '../../base/machine-failure.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   META_PROPERTIES_NAME,
   offsetOfFileName,
   type OpenFile,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import {
   type Finding,
   FindingReporter,
-  type Instead,
+  type CureOverrides,
   isAtLeast,
-  reportDenied,
+  reportIfUnreadable,
   reportMacOsFiles,
   reportUnreadable,
-  type UnprovenFinding,
+  type FindingWithCure,
   withCure,
   type FindingSink,
 } from '../../sources/finding.ts'
-import { faultOf, type PartitionOutcome, type VerifyAhead } from './ahead.ts'
+import { faultKeyOf, type VerifiedPartition, type VerifyAhead } from './ahead.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { checkLog } from './log.ts'
-import { insteadAfterLoss, reportLosses } from './losses.ts'
+import { remediesAfterLoss, reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
 import {
-  type DataRootPath,
+  type LogDirPath,
   type FilePath,
   type PartitionPath,
   partitionPath,
@@ -47,14 +47,14 @@ import {
   resolveEach,
 } from '../../sources/locate/resolve-path.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
-import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
+import { LOG_DIR_FILE_NAMES, LogDirCheck } from './root.ts'
 import { checkBootstrap, checkLoneSnapshot } from '../../sources/start-checks/metadata-files.ts'
 import {
   checkClusterFiles,
-  checkTwins,
+  checkDuplicatePartitions,
   sharedIdHint,
 } from '../../sources/start-checks/data-root.ts'
-import { compareRoots } from '../../sources/start-checks/log-directories.ts'
+import { compareLogDirs } from '../../sources/start-checks/log-directories.ts'
 import {
   loadMetadata,
   metadataLogs,
@@ -63,7 +63,7 @@ import {
 } from '../../sources/start-checks/metadata-log.ts'
 import { reportNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
-import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { BOOTSTRAP_NAME, METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
@@ -86,7 +86,7 @@ export interface VerifyTotals {
   readonly records: number
 }
 
-export interface VerifyOptions {
+export interface VerifyPathsOptions {
   readonly fileSystem: FileSystem
   /** Whether to decompress and decode every record too. */
   readonly deep: boolean
@@ -130,15 +130,17 @@ export interface VerifyOptions {
  * @throws NotAPartitionError for a path that is none of these, and StorageIoError if it cannot be
  * read
  */
-export function* verify(
+export function* verifyPaths(
   paths: readonly (string | ResolvedPath)[],
-  options: VerifyOptions,
+  options: VerifyPathsOptions,
 ): Generator<number, VerifyTotals, void> {
   const targets = resolveEach(paths, options.fileSystem)
-  const roots = targets.flatMap(({ kind, shown }) => (kind === 'data-root' ? [shown] : []))
-  const run = new VerifyRun(options, options.nodes ?? [roots])
+  const logDirs = targets.flatMap(({ kind, displayPath }) =>
+    kind === 'data-root' ? [displayPath] : [],
+  )
+  const run = new VerifyRun(options, options.nodes ?? [logDirs])
   for (const target of targets) yield* run.target(target, targets.length === 1)
-  run.compareRoots()
+  run.compareLogDirs()
   return run.totals
 }
 
@@ -147,7 +149,7 @@ export function* verify(
  */
 export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean {
   let isDamaged = false
-  const walk = verify([dir], {
+  const walk = verifyPaths([dir], {
     fileSystem,
     deep: false,
     load: false,
@@ -178,9 +180,9 @@ export function startProblems(
   if (!fileSystem.exists(join(dir, META_PROPERTIES_NAME))) return []
   const findings: Finding[] = []
   const reporter = new FindingReporter((finding) => findings.push(finding))
-  const root = new RootFiles(fileSystem, dir, reporter, named)
-  root.partitions()
-  checkClusterFiles(fileSystem, root, reporter)
+  const logDir = new LogDirCheck(fileSystem, dir, reporter, named)
+  logDir.partitions()
+  checkClusterFiles(fileSystem, logDir, reporter)
   return findings.filter(({ severity, code }) => severity === 'fatal' && code !== 'K6-format')
 }
 
@@ -189,7 +191,7 @@ export function startProblems(
  * checkpoints say. The only findings that count are those that stop the broker before that, and
  * unreadable files and damaged batches, which may show a failing disk.
  */
-function ofDeletedPartition(found: UnprovenFinding): UnprovenFinding[] {
+function filterForDeletedPartition(found: FindingWithCure): FindingWithCure[] {
   const { code, severity } = found.finding
   if (code === 'N5-unreadable') return [found]
   if (severity !== 'fatal' && !(severity === 'error' && code.startsWith('L'))) return []
@@ -212,16 +214,16 @@ function withoutRepeatedUnreadable(onFinding: FindingSink): FindingSink {
 }
 
 /** The result of verifying a partition, with the path that it had at that time. */
-interface Walked extends PartitionOutcome {
+interface WalkedPartition extends VerifiedPartition {
   readonly partition: PartitionPath
 }
 
 class VerifyRun {
-  readonly #options: VerifyOptions
+  readonly #options: VerifyPathsOptions
   readonly #reporter: FindingReporter
   /** The log directories that the user named, grouped by node. */
   readonly #nodes: readonly (readonly string[])[]
-  readonly #roots: RootFiles[] = []
+  readonly #logDirs: LogDirCheck[] = []
   readonly #logs: MetadataLogs
   /**
    * The first topic id that was seen for each topic on each node, and the directory that has it.
@@ -234,15 +236,15 @@ class VerifyRun {
    * Returns the checks of the log directory that contains a partition which the user named by
    * itself. Each directory is read once.
    */
-  readonly #around = memoized((root: string | undefined) => {
-    const files = this.#rootOf(root, this.#reporter)
+  readonly #logDirOfPartition = memoized((logDir: string | undefined) => {
+    const files = this.#openLogDirCheck(logDir, this.#reporter)
     try {
       // The metadata log is not among the checked partitions, so nothing else would report that it
       // cannot be read.
       if (files !== undefined && files.metadata === undefined)
         loadMetadata(this.#options.fileSystem, files.dir)
     } catch (error) {
-      reportUnreadable(this.#reporter, root ?? '', error)
+      reportUnreadable(this.#reporter, logDir ?? '', error)
     }
     return files
   })
@@ -250,14 +252,14 @@ class VerifyRun {
    * Returns the same for a named `.log` file, but discards the findings about the log directory,
    * which do not concern that file.
    */
-  readonly #aroundFile = memoized((root: string | undefined) =>
-    bestEffort(() => this.#rootOf(root, new FindingReporter(() => undefined))),
+  readonly #logDirOfFile = memoized((logDir: string | undefined) =>
+    bestEffort(() => this.#openLogDirCheck(logDir, new FindingReporter(() => undefined))),
   )
   /** The metadata logs that were already reported as written by a newer Kafka. */
   readonly #newerLogs = new Set<string>()
   #doneBytes = 0
 
-  constructor(options: VerifyOptions, nodes: readonly (readonly string[])[]) {
+  constructor(options: VerifyPathsOptions, nodes: readonly (readonly string[])[]) {
     this.#options = { ...options, onFinding: withoutRepeatedUnreadable(options.onFinding) }
     this.#nodes = nodes
     this.#logs = metadataLogs(options.fileSystem)
@@ -274,27 +276,27 @@ class VerifyRun {
    * meanwhile, because there would be no verdict.
    */
   *target(target: ResolvedPath, isOnly: boolean): Generator<number, void, void> {
-    if (target.kind === 'data-root') yield* this.#root(target)
-    else if (target.kind === 'partition') yield* this.#partition(target, isOnly)
-    else yield* this.#file(target)
+    if (target.kind === 'data-root') yield* this.#verifyLogDir(target)
+    else if (target.kind === 'partition') yield* this.#verifyNamedPartition(target, isOnly)
+    else yield* this.#verifyFile(target)
   }
 
-  *#root({
-    shown: dir,
+  *#verifyLogDir({
+    displayPath: dir,
     dir: absolute,
     partitions,
     node,
-  }: DataRootPath): Generator<number, void, void> {
+  }: LogDirPath): Generator<number, void, void> {
     const resolved = new Map(partitions.map((each) => [each.name, each]))
-    const root = new RootFiles(
+    const logDir = new LogDirCheck(
       this.#options.fileSystem,
       dir,
       this.#reporter,
       this.#nodes[this.#nodeOf(dir)],
       this.#logs,
     )
-    this.#roots.push(root)
-    const names = root.partitions()
+    this.#logDirs.push(logDir)
+    const names = logDir.partitions()
     let macOsFiles = 0
     for (const name of names) {
       const path = join(dir, name)
@@ -306,7 +308,7 @@ class VerifyRun {
         // A partition that a broker moves meanwhile is skipped here, and checked with its other log
         // directory.
         report = (yield* unlessDeleted(
-          this.#walk({ ...partition, shown: path, root: undefined }, () => root),
+          this.#walk({ ...partition, displayPath: path, logDir: undefined }, () => logDir),
         ))?.report
       } catch (error) {
         if (!isFailedRead(error)) throw error
@@ -314,57 +316,57 @@ class VerifyRun {
       }
       if (report === undefined) continue
       macOsFiles += report.macOsFiles
-      root.check(report)
-      if (parsePartitionFolder(name)?.suffix === undefined) this.#count(report)
+      logDir.check(report)
+      if (parsePartitionDir(name)?.suffix === undefined) this.#count(report)
     }
-    if (root.isBrokers) checkClusterFiles(this.#options.fileSystem, root, this.#reporter)
-    root.checkNames(new Set(names))
+    if (logDir.isBrokerDir) checkClusterFiles(this.#options.fileSystem, logDir, this.#reporter)
+    logDir.checkNames(new Set(names))
     reportMacOsFiles(this.#reporter, dir, macOsFiles)
     this.#reporter.flush()
   }
 
-  #rootOf(root: string | undefined, reporter: FindingReporter): RootFiles | undefined {
-    if (root === undefined) return undefined
-    return new RootFiles(this.#options.fileSystem, root, reporter, [], this.#logs)
+  #openLogDirCheck(logDir: string | undefined, reporter: FindingReporter): LogDirCheck | undefined {
+    if (logDir === undefined) return undefined
+    return new LogDirCheck(this.#options.fileSystem, logDir, reporter, [], this.#logs)
   }
 
   /**
    * Whether a Kafka newer than all known releases wrote the metadata of a partition's node. That is
    * reported once for each metadata log.
    */
-  #noteNewerKafka({ name, shown }: PartitionPath, root: RootFiles | undefined): boolean {
-    const isLoneLog = root === undefined && name === METADATA_FOLDER
-    const newer = isLoneLog ? this.#logs(join(shown, '..'))?.newer : root?.newerKafka
+  #noteNewerKafka({ name, displayPath }: PartitionPath, logDir: LogDirCheck | undefined): boolean {
+    const isLoneLog = logDir === undefined && name === METADATA_DIR_NAME
+    const newer = isLoneLog ? this.#logs(join(displayPath, '..'))?.newer : logDir?.newerKafka
     if (newer === undefined) return false
-    const dir = root?.newerKafka?.dir ?? shown
+    const dir = logDir?.newerKafka?.dir ?? displayPath
     if (!this.#newerLogs.has(resolve(dir))) reportNewerKafka(newer, dir, this.#reporter)
     this.#newerLogs.add(resolve(dir))
     return true
   }
 
   #checkMetadata(
-    { name, shown }: PartitionPath,
-    root: RootFiles | undefined,
+    { name, displayPath }: PartitionPath,
+    logDir: LogDirCheck | undefined,
     reporter: FindingReporter,
   ): void {
-    if (name !== METADATA_FOLDER) return
+    if (name !== METADATA_DIR_NAME) return
     const { fileSystem } = this.#options
-    const dir = join(shown, '..')
-    const files = root ?? { dir, meta: undefined, metadata: readableMetadata(fileSystem, dir) }
+    const dir = join(displayPath, '..')
+    const files = logDir ?? { dir, meta: undefined, metadata: readableMetadata(fileSystem, dir) }
     checkClusterFiles(fileSystem, files, reporter)
   }
 
-  *#partition(named: PartitionPath, isOnly: boolean): Generator<number, void, void> {
-    const walk = this.#walk(named, (listed) => this.#around(listed.root))
+  *#verifyNamedPartition(named: PartitionPath, isOnly: boolean): Generator<number, void, void> {
+    const walk = this.#walk(named, (listed) => this.#logDirOfPartition(listed.logDir))
     const walked = yield* isOnly ? walk : unlessDeleted(walk)
     if (walked === undefined) return
     const { partition, report } = walked
-    const { shown } = partition
-    const root = this.#around(partition.root)
+    const { displayPath } = partition
+    const logDir = this.#logDirOfPartition(partition.logDir)
     this.#count(report)
-    reportMacOsFiles(this.#reporter, shown, report.macOsFiles)
-    root?.check(report)
-    this.#checkMetadata(partition, root, this.#reporter)
+    reportMacOsFiles(this.#reporter, displayPath, report.macOsFiles)
+    logDir?.check(report)
+    this.#checkMetadata(partition, logDir, this.#reporter)
     this.#reporter.flush()
   }
 
@@ -383,23 +385,26 @@ class VerifyRun {
    */
   *#walk(
     named: PartitionPath,
-    rootOf: (partition: PartitionPath) => RootFiles | undefined,
-  ): Generator<number, Walked, void> {
-    const isOfNewerKafka = this.#noteNewerKafka(named, rootOf(named))
+    logDirOf: (partition: PartitionPath) => LogDirCheck | undefined,
+  ): Generator<number, WalkedPartition, void> {
+    const isOfNewerKafka = this.#noteNewerKafka(named, logDirOf(named))
     const walked =
-      (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf, isOfNewerKafka))
+      (yield* this.#takeFromAhead(named)) ??
+      (yield* this.#verifyHere(named, logDirOf, isOfNewerKafka))
     const { partition } = walked
-    const { fs, shown: dir, name } = partition
-    const root = rootOf(partition)
-    const isDeleted = root !== undefined && parsePartitionFolder(name)?.suffix === '-delete'
-    const findings = isDeleted ? walked.findings.flatMap(ofDeletedPartition) : walked.findings
-    const cluster = root && this.#options.layouts?.get(resolve(root.dir))
-    const node = root?.layoutFor(walked.report.partition, cluster)
+    const { fs, displayPath: dir, name } = partition
+    const logDir = logDirOf(partition)
+    const isDeleted = logDir !== undefined && parsePartitionDir(name)?.suffix === '-delete'
+    const findings = isDeleted
+      ? walked.findings.flatMap(filterForDeletedPartition)
+      : walked.findings
+    const cluster = logDir && this.#options.layouts?.get(resolve(logDir.dir))
+    const node = logDir?.layoutFor(walked.report.partition, cluster)
     const needsRepair = findings.some(({ finding }) => isAtLeast(finding.severity, 'warning'))
     const report = needsRepair
-      ? { ...walked.report, instead: insteadAfterLoss({ fs, dir, node }, walked.report) }
+      ? { ...walked.report, instead: remediesAfterLoss({ fs, dir, node }, walked.report) }
       : walked.report
-    this.#pass(findings, report.instead)
+    this.#forwardFindings(findings, report.instead)
     if (report.isEndDamaged) this.#options.onDamagedEnd?.(dir)
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
@@ -418,10 +423,10 @@ class VerifyRun {
    * Returns a worker's result for the partition, or undefined if it must be verified in this
    * thread.
    */
-  *#takeFromAhead(partition: PartitionPath): Generator<number, Walked | undefined, void> {
+  *#takeFromAhead(partition: PartitionPath): Generator<number, WalkedPartition | undefined, void> {
     const { ahead } = this.#options
     const outcome =
-      ahead && (yield* countedAfter(this.#doneBytes, ahead.partition(partition.shown)))
+      ahead && (yield* countedAfter(this.#doneBytes, ahead.partition(partition.displayPath)))
     return outcome && { ...outcome, partition }
   }
 
@@ -429,26 +434,26 @@ class VerifyRun {
    * Verifies a partition in this thread. If a running broker changes it meanwhile, it is checked
    * again in its new state.
    */
-  *#verify(
+  *#verifyHere(
     named: PartitionPath,
-    rootOf: (partition: PartitionPath) => RootFiles | undefined,
+    logDirOf: (partition: PartitionPath) => LogDirCheck | undefined,
     isOfNewerKafka: boolean,
-  ): Generator<number, Walked, void> {
+  ): Generator<number, WalkedPartition, void> {
     const { deep, load, ahead, watch } = this.#options
-    let findings: UnprovenFinding[] = []
-    function* once(partition: ListedPartition): Generator<number, Walked, void> {
-      const { fs, shown: dir, name } = partition
-      const root = rootOf(partition)?.of({ name, logNames: fs.logNames })
-      const task = { dir, deep, load, isOfNewerKafka, root }
+    let findings: FindingWithCure[] = []
+    function* once(partition: ListedPartition): Generator<number, WalkedPartition, void> {
+      const { fs, displayPath: dir, name } = partition
+      const logDir = logDirOf(partition)?.stateOf({ name, logNames: fs.logNames })
+      const task = { dir, deep, load, isOfNewerKafka, logDir }
       findings = []
       const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
       const report = yield* verifyPartition(fs, task, reporter, ahead, watch?.(dir))
       return { partition, report, findings }
     }
     try {
-      return yield* countedAfter(this.#doneBytes, walkOnListing(named, once, faultOf))
+      return yield* countedAfter(this.#doneBytes, walkOnListing(named, once, faultKeyOf))
     } catch (error) {
-      if (!(error instanceof PartitionDeletedError)) this.#pass(findings, {})
+      if (!(error instanceof PartitionDeletedError)) this.#forwardFindings(findings, {})
       throw error
     }
   }
@@ -457,7 +462,7 @@ class VerifyRun {
    * Passes on all findings of a partition. A remedy that would not work there is replaced by the
    * one in `instead`.
    */
-  #pass(findings: readonly UnprovenFinding[], instead: Instead): void {
+  #forwardFindings(findings: readonly FindingWithCure[], instead: CureOverrides): void {
     for (const { finding, cure } of findings) {
       const other = cure?.by && instead[cure.by]
       this.#options.onFinding(withCure(finding, other), other ?? cure)
@@ -465,7 +470,7 @@ class VerifyRun {
   }
 
   #compareTopicId(dir: string, { topicId, partition }: PartitionReport): void {
-    const { topic, suffix } = parsePartitionFolder(partition) ?? {}
+    const { topic, suffix } = parsePartitionDir(partition) ?? {}
     if (topic === undefined || topicId === undefined) return
     // A stray directory is skipped, because a broker has retired it for having another id than its
     // topic.
@@ -502,52 +507,52 @@ class VerifyRun {
    */
   #mayBeLoadedTogether(...dirs: readonly string[]): boolean {
     const parents = [...new Set(dirs.map((dir) => dirname(resolve(dir))))]
-    return parents.length === 1 || parents.every((dir) => isDataRoot(this.#options.fileSystem, dir))
+    return parents.length === 1 || parents.every((dir) => isLogDir(this.#options.fileSystem, dir))
   }
 
   /**
    * Verifies a single named file. A `.log` file is checked by itself, and any other file against
    * the directory that it is in.
    */
-  *#file({ shown, name, partition }: FilePath): Generator<number, void, void> {
-    const dir = dirname(shown)
+  *#verifyFile({ displayPath, name, partition }: FilePath): Generator<number, void, void> {
+    const dir = dirname(displayPath)
     const { fileSystem, onFinding } = this.#options
     const path = join(dir, name)
     const parsed = parseFileName(name)
     this.#totals.bytes += fileSystem.stat(path)?.size ?? 0
     if (parsed?.kind === 'log' || name.endsWith('.log')) {
-      const root = this.#aroundFile(partition.root)
+      const logDir = this.#logDirOfFile(partition.logDir)
       const baseOffset = parsed?.baseOffset ?? offsetOfFileName(name)
-      yield* this.#logFile(path, baseOffset, this.#noteNewerKafka(partition, root))
+      yield* this.#verifyLogFile(path, baseOffset, this.#noteNewerKafka(partition, logDir))
       return
     }
     const reporter = new FindingReporter((finding, cure) => {
       if (resolve(finding.file) === resolve(path)) onFinding(finding, cure)
     })
-    if (ROOT_FILE_NAMES.includes(name)) {
-      new RootFiles(fileSystem, dir, reporter)
+    if (LOG_DIR_FILE_NAMES.includes(name)) {
+      new LogDirCheck(fileSystem, dir, reporter)
       return
     }
     if (name === BOOTSTRAP_NAME) {
       checkBootstrap(fileSystem, path, reporter)
       return
     }
-    const isLoose = partition.origin.looseFile !== undefined
-    const isLone = isLoose || partition.name !== METADATA_FOLDER
+    const isStandalone = partition.origin.standaloneFile !== undefined
+    const isLone = isStandalone || partition.name !== METADATA_DIR_NAME
     if (parsed?.kind === 'kraft-snapshot' && parsed.suffix === '' && isLone) {
       checkLoneSnapshot(fileSystem, path, reporter)
       return
     }
-    if (isLoose && !partition.hasLog) {
+    if (isStandalone && !partition.hasLog) {
       throw new NotAPartitionError(`${path} can only be checked together with its log`, {
         file: path,
         hint: '"kafkats dump" prints it by itself',
       })
     }
-    const root = this.#rootOf(partition.root, reporter)
+    const logDir = this.#openLogDirCheck(partition.logDir, reporter)
     const isOfQuorum = name === QUORUM_STATE_NAME || parsed?.kind === 'kraft-snapshot'
-    if (isOfQuorum) this.#checkMetadata(partition, root, reporter)
-    if (name === QUORUM_STATE_NAME && partition.name === METADATA_FOLDER) return
+    if (isOfQuorum) this.#checkMetadata(partition, logDir, reporter)
+    if (name === QUORUM_STATE_NAME && partition.name === METADATA_DIR_NAME) return
     if (parsed === undefined) {
       throw new NotAPartitionError(`${path} is not part of a Kafka log`, {
         file: path,
@@ -561,7 +566,7 @@ class VerifyRun {
       {
         dir,
         deep: false,
-        root: root?.of(partition),
+        logDir: logDir?.stateOf(partition),
         onlySegment: isOfSegment ? baseOffset : kind === 'partition-metadata' ? -1n : undefined,
       },
       reporter,
@@ -569,7 +574,7 @@ class VerifyRun {
     for (let step = walk.next(); step.done !== true; step = walk.next()) yield step.value
   }
 
-  *#logFile(
+  *#verifyLogFile(
     path: string,
     baseOffset: bigint | undefined,
     isOfNewerKafka: boolean,
@@ -611,11 +616,11 @@ class VerifyRun {
    * Returns the index of the node that has a log directory. Any other directory counts as part of
    * the first node.
    */
-  #nodeOf(root: string): number {
-    const isRoot = (dir: string): boolean => resolve(dir) === resolve(root)
+  #nodeOf(logDir: string): number {
+    const isLogDir = (dir: string): boolean => resolve(dir) === resolve(logDir)
     return Math.max(
       0,
-      this.#nodes.findIndex((dirs) => dirs.some(isRoot)),
+      this.#nodes.findIndex((dirs) => dirs.some(isLogDir)),
     )
   }
 
@@ -623,33 +628,35 @@ class VerifyRun {
    * Checks that the log directories of each node agree in their ids, and that no partition is
    * missing from them or present twice.
    */
-  compareRoots(): void {
-    for (const disks of Map.groupBy(this.#roots, ({ dir }) => this.#nodeOf(dir)).values())
+  compareLogDirs(): void {
+    for (const disks of Map.groupBy(this.#logDirs, ({ dir }) => this.#nodeOf(dir)).values())
       this.#compareDisks(disks)
     this.#reporter.flush()
   }
 
-  #compareDisks(disks: readonly RootFiles[]): void {
-    const isOneBroker = compareRoots(disks, this.#reporter)
+  #compareDisks(disks: readonly LogDirCheck[]): void {
+    const isOneBroker = compareLogDirs(disks, this.#reporter)
     // No broker starts on a directory of copied partitions, so it may repeat the partitions of
     // another directory.
-    const groups = Map.groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
-    for (const roots of groups.values()) {
+    const groups = Map.groupBy(disks, (logDir) =>
+      isOneBroker && logDir.isBrokerDir ? 'broker' : logDir,
+    )
+    for (const logDirs of groups.values()) {
       // A directory counts only if it still exists, because a broker may have moved it to a log
       // directory that was checked later.
       const isThere = (dir: string): boolean =>
-        roots.length === 1 || this.#options.fileSystem.exists(dir)
-      const withoutId = roots.flatMap((root) => root.replicasWithoutId)
-      const replicas = [...roots.flatMap((root) => root.replicas), ...withoutId]
-      checkTwins(replicas.filter(isThere), this.#reporter, new Set(withoutId))
+        logDirs.length === 1 || this.#options.fileSystem.exists(dir)
+      const withoutId = logDirs.flatMap((logDir) => logDir.replicasWithoutId)
+      const replicas = [...logDirs.flatMap((logDir) => logDir.replicas), ...withoutId]
+      checkDuplicatePartitions(replicas.filter(isThere), this.#reporter, new Set(withoutId))
     }
-    const brokers = disks.filter((root) => root.isBrokers)
-    for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {
+    const brokers = disks.filter((logDir) => logDir.isBrokerDir)
+    for (const logDirs of isOneBroker ? [brokers] : brokers.map((logDir) => [logDir])) {
       const { fileSystem, layouts } = this.#options
       try {
-        checkPlacement(fileSystem, roots, this.#logs, this.#reporter, layouts)
+        checkPlacement(fileSystem, logDirs, this.#logs, this.#reporter, layouts)
       } catch (error) {
-        if (!reportDenied(this.#reporter, roots[0]?.dir ?? '', error)) throw error
+        if (!reportIfUnreadable(this.#reporter, logDirs[0]?.dir ?? '', error)) throw error
       }
     }
   }

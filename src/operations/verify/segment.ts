@@ -4,7 +4,7 @@
  */
 import { dirname, resolve } from 'node:path'
 import {
-  dataRootOf,
+  logDirOf,
   type FileSystem,
   OFFSET_INDEX_ENTRY_BYTES,
   type OpenFile,
@@ -16,11 +16,11 @@ import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import type { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import { type FindingReporter, offsetsAre, reportUnreadable } from '../../sources/finding.ts'
-import { type SegmentFiles, snapshotPath } from './folder.ts'
+import { type ListedSegment, snapshotPath } from './folder.ts'
 import { IndexEntries } from './entry-reader.ts'
 import { checkLog, type LogTotals, type LogVisitor, type SoundBatch } from './log.ts'
 import { OffsetIndexCheck } from './offset-index.ts'
-import type { PassedMarker } from './replay.ts'
+import type { ReplayedMarker } from './replay.ts'
 import { TimeIndexCheck } from './time-index.ts'
 import { TxnIndexCheck } from './txn-index.ts'
 import type { PartitionWatcher } from './watcher.ts'
@@ -29,7 +29,7 @@ import { memoized } from '../../base/collections/memoized.ts'
 
 /** A segment to verify, with the facts about its partition that the checks need. */
 export interface SegmentTask {
-  readonly files: SegmentFiles
+  readonly files: ListedSegment
   /** The base offset of the next segment, or undefined for the last segment. */
   readonly nextBaseOffset: bigint | undefined
   /** The offset after the last batch of the previous segments, or undefined if they have none. */
@@ -62,7 +62,7 @@ export interface SegmentReport extends LogTotals {
  * it returns a transaction marker, that is checked against the transaction index.
  */
 export interface SegmentFollower {
-  batch(sound: SoundBatch, file: string): PassedMarker | undefined
+  batch(sound: SoundBatch, file: string): ReplayedMarker | undefined
   /** Called for damage, which has already been reported. */
   damaged(): void
 }
@@ -189,10 +189,10 @@ function* walk(
   })
   // A segment that was cut off at a batch boundary looks intact, but its indexes may have later
   // offsets.
-  const named = [offsetCheck?.lastOffset, timeCheck?.lastOffset]
+  const lastIndexedOffsets = [offsetCheck?.lastOffset, timeCheck?.lastOffset]
   if (!totals.isDamaged && nextBaseOffset !== undefined) {
     const { end, lastOffset = baseOffset - 1n } = totals
-    const last = named.find((offset) => offset !== undefined && offset > lastOffset)
+    const last = lastIndexedOffsets.find((offset) => offset !== undefined && offset > lastOffset)
     if (last !== undefined && last < nextBaseOffset) {
       reporter.report(
         'L1-lost-range',
@@ -219,7 +219,7 @@ function* walk(
  * indexes do not show that, because a writer that has reopened them may not have written to them
  * yet.
  */
-function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint): boolean {
+function looksClosed(fs: FileSystem, files: ListedSegment, logEndOffset: bigint): boolean {
   const dir = dirname(resolve(files.log))
   if (isBeingWritten(fs, dir)) return false
   if (fs.exists(snapshotPath(dir, logEndOffset))) return true
@@ -227,7 +227,7 @@ function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint):
   // them that a writer leaves.
   const isOfWriter = (name: string): boolean =>
     name === PARTITION_LOCK_NAME || name.endsWith(SNAPSHOT_SUFFIX)
-  return dataRootOf(fs, dir) === undefined && !fs.list(dir).some(isOfWriter)
+  return logDirOf(fs, dir) === undefined && !fs.list(dir).some(isOfWriter)
 }
 
 const YEAR_MS = 365n * 86_400_000n
@@ -249,7 +249,7 @@ function reportAge(file: string, totals: LogTotals, reporter: FindingReporter): 
 }
 
 function reportMissing(
-  files: SegmentFiles,
+  files: ListedSegment,
   mayLackTimeIndex: boolean,
   reporter: FindingReporter,
 ): void {

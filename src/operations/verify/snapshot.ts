@@ -26,12 +26,15 @@ export function verifySnapshot(
   offset: bigint,
   reporter: FindingReporter,
 ): readonly ProducerSnapshotEntry[] | undefined {
-  const say = (code: FindingCode, message: string, position?: number): void => {
+  const report = (code: FindingCode, message: string, position?: number): void => {
     reporter.report(code, { file: path, position, offset }, message)
   }
   const size = fileSystem.stat(path)?.size ?? 0
   if (size > MAX_SNAPSHOT_BYTES) {
-    say('S3-not-checked', `a snapshot of ${size} bytes is too large to be checked against the log`)
+    report(
+      'S3-not-checked',
+      `a snapshot of ${size} bytes is too large to be checked against the log`,
+    )
     return undefined
   }
   let entries: readonly ProducerSnapshotEntry[]
@@ -40,27 +43,27 @@ export function verifySnapshot(
   } catch (error) {
     if (!(error instanceof CorruptSnapshotError)) throw error
     const isCrc = error instanceof SnapshotCrcError
-    say(isCrc ? 'S1-snapshot-crc' : 'S1-snapshot-format', error.message, error.position)
+    report(isCrc ? 'S1-snapshot-crc' : 'S1-snapshot-format', error.message, error.position)
     return undefined
   }
   const length = HEADER_BYTES + entries.length * SNAPSHOT_ENTRY_BYTES
   if (size !== length) {
-    const held = entries.length === 1 ? '1 entry' : `${entries.length} entries`
-    say('S1-snapshot-format', `the file has ${size} bytes, and ${length} with ${held}`)
+    const entriesText = entries.length === 1 ? '1 entry' : `${entries.length} entries`
+    report('S1-snapshot-format', `the file has ${size} bytes, and ${length} with ${entriesText}`)
   }
-  verifyEntries(entries, offset, say)
+  verifyEntries(entries, offset, report)
   return entries
 }
 
 function verifyEntries(
   entries: readonly ProducerSnapshotEntry[],
   offset: bigint,
-  say: (code: FindingCode, message: string, position?: number) => void,
+  report: (code: FindingCode, message: string, position?: number) => void,
 ): void {
   const seen = new Set<bigint>()
   for (const [n, entry] of entries.entries()) {
     const wrong = (message: string): void => {
-      say(
+      report(
         'S4-entry',
         `producer ${entry.producerId}: ${message}`,
         HEADER_BYTES + n * SNAPSHOT_ENTRY_BYTES,

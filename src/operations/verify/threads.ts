@@ -2,12 +2,12 @@ import { WorkAhead } from '../../base/platform/work-ahead.ts'
 import { besideWorkers, type WalkOptions, walkToEnd } from '../../sources/operation.ts'
 import { ChunksAhead } from '../../sources/parallel/chunks.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import type { PartitionOutcome, VerifyAhead } from './ahead.ts'
-import { planUnits } from './plan.ts'
-import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
+import type { VerifiedPartition, VerifyAhead } from './ahead.ts'
+import { planVerifyWork } from './plan.ts'
+import { verifyPaths, type VerifyPathsOptions, type VerifyTotals } from './run.ts'
 
 export interface ThreadedVerifyOptions extends Omit<
-  VerifyOptions,
+  VerifyPathsOptions,
   'fileSystem' | 'load' | 'ahead'
 > {
   /**
@@ -27,12 +27,12 @@ export interface ThreadedVerifyOptions extends Omit<
  * @throws the errors of `verifyPaths`
  */
 export async function verifyInThreads(
-  paths: Parameters<typeof verify>[0],
+  paths: Parameters<typeof verifyPaths>[0],
   options: ThreadedVerifyOptions,
   walkOptions: WalkOptions = {},
 ): Promise<VerifyTotals> {
   const { threads, watch } = options
-  const plan = planUnits(diskFileSystem, paths, options)
+  const plan = planVerifyWork(diskFileSystem, paths, options)
   // With a watcher, no whole partitions are handed out, because it sees only the batches that this
   // thread walks.
   const partitions = watch === undefined ? plan.partitions : []
@@ -40,7 +40,7 @@ export async function verifyInThreads(
   const workers = new WorkAhead('verify')
   try {
     workers.start(Math.min(count === 0 ? threads - 1 : threads, count + plan.chunks.chunks))
-    const outcomes = workers.submit<PartitionOutcome>(partitions, count)
+    const outcomes = workers.submit<VerifiedPartition>(partitions, count)
     const chunks = new ChunksAhead(workers, plan.chunks)
     workers.end()
     const indexes = new Map(partitions.map(({ dir }, index) => [dir, index]))
@@ -48,7 +48,7 @@ export async function verifyInThreads(
       partition: (dir) => outcomes.waitFor(indexes.get(dir)),
       batches: (log) => chunks.batches(log),
     }
-    const walk = verify(paths, { ...options, fileSystem: diskFileSystem, ahead })
+    const walk = verifyPaths(paths, { ...options, fileSystem: diskFileSystem, ahead })
     return await walkToEnd(walk, besideWorkers(walkOptions, outcomes))
   } finally {
     await workers.close()

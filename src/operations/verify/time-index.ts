@@ -22,7 +22,7 @@ export class TimeIndexCheck implements LogVisitor {
   readonly #baseOffset: bigint
   readonly #reporter: Pick<FindingReporter, 'report'>
   #next: Entry | undefined
-  #read = 0
+  #readCount = 0
   #last: Entry | undefined
   #maxTimestamp = -1n
   /** Whether some batches could not be read, so that the largest timestamp may be theirs. */
@@ -118,7 +118,7 @@ export class TimeIndexCheck implements LogVisitor {
     const last = this.#last?.timestamp ?? -1n
     if (totals.isDamaged || last === totals.maxTimestamp || !isClosed()) return
     if (this.#isLastNotStored && last > totals.maxTimestamp) return
-    this.#say(
+    this.#report(
       'I10-largest-timestamp',
       Math.max(0, this.entries.count - 1),
       `the last entry has timestamp ${last}, but the segment's largest is ${totals.maxTimestamp}; retention uses the entry`,
@@ -126,7 +126,7 @@ export class TimeIndexCheck implements LogVisitor {
   }
 
   #mismatch({ n, timestamp, offset }: Entry, why: string): void {
-    this.#say(
+    this.#report(
       'I9-time-entry-mismatch',
       n,
       `entry ${n} names timestamp ${timestamp} at offset ${offset}; ${why}`,
@@ -137,10 +137,11 @@ export class TimeIndexCheck implements LogVisitor {
   /** Moves to the next entry that is in order, and reports those that are not. */
   #advance(): void {
     this.#next = undefined
-    while (this.#read < this.entries.count) {
-      const entry = this.#entry(this.#read++)
+    while (this.#readCount < this.entries.count) {
+      const entry = this.#entry(this.#readCount++)
       const last = this.#last
-      const following = this.#read < this.entries.count ? this.#entry(this.#read) : undefined
+      const following =
+        this.#readCount < this.entries.count ? this.#entry(this.#readCount) : undefined
       const isBelow = (other: Entry): boolean =>
         entry.timestamp <= other.timestamp || entry.offset < other.offset
       const isAbove = (other: Entry): boolean =>
@@ -148,11 +149,11 @@ export class TimeIndexCheck implements LogVisitor {
       const followsLast = (other: Entry): boolean =>
         last === undefined || (other.timestamp > last.timestamp && other.offset >= last.offset)
       if (entry.timestamp < 0n || entry.offset < this.#baseOffset) {
-        this.#order(entry, 'a value below 0')
+        this.#reportOrder(entry, 'a value below 0')
       } else if (last !== undefined && isBelow(last)) {
-        this.#order(entry, `after ${last.timestamp} at offset ${last.offset}`)
+        this.#reportOrder(entry, `after ${last.timestamp} at offset ${last.offset}`)
       } else if (following !== undefined && isAbove(following) && followsLast(following)) {
-        this.#order(entry, `before ${following.timestamp} at offset ${following.offset}`)
+        this.#reportOrder(entry, `before ${following.timestamp} at offset ${following.offset}`)
       } else {
         this.#last = entry
         this.#next = entry
@@ -161,8 +162,8 @@ export class TimeIndexCheck implements LogVisitor {
     }
   }
 
-  #order({ n, timestamp, offset }: Entry, why: string): void {
-    this.#say(
+  #reportOrder({ n, timestamp, offset }: Entry, why: string): void {
+    this.#report(
       'I8-time-order',
       n,
       `entry ${n} names timestamp ${timestamp} at offset ${offset}, ${why}`,
@@ -177,7 +178,7 @@ export class TimeIndexCheck implements LogVisitor {
     }
   }
 
-  #say(code: FindingCode, n: number, message: string, offset?: bigint): void {
+  #report(code: FindingCode, n: number, message: string, offset?: bigint): void {
     this.#reporter.report(
       code,
       { file: this.entries.file.path, position: n * TIME_INDEX_ENTRY_BYTES, offset },

@@ -1,11 +1,11 @@
 import { basename } from 'node:path'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { parsePartitionDir } from '../../storage/index.ts'
 import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
-import { checkTwins } from '../../sources/start-checks/data-root.ts'
+import { checkDuplicatePartitions } from '../../sources/start-checks/data-root.ts'
 import { metadataLogs } from '../../sources/start-checks/metadata-log.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
-import { RootFiles } from './root.ts'
+import { LogDirCheck } from './root.ts'
 
 /**
  * Reports the partitions of the topics of `verify --topic` that a node has lost or has twice. A
@@ -16,23 +16,23 @@ export function checkTopicPlacement(source: Source, onFinding: FindingSink): voi
   const { fs } = source
   const logs = metadataLogs(fs)
   const reporter = new FindingReporter((finding, cure) => {
-    const partition = parsePartitionFolder(basename(finding.file))
+    const partition = parsePartitionDir(basename(finding.file))
     if (partition !== undefined && isChosen(source, partition)) onFinding(finding, cure)
   })
-  const roots = source.chosen
+  const logDirs = source.chosen
     .filter((found) => found.kind === 'data-root')
-    .map(({ shown, partitions }) => ({
-      files: new RootFiles(fs, shown, reporter, [], logs),
+    .map(({ displayPath, partitions }) => ({
+      files: new LogDirCheck(fs, displayPath, reporter, [], logs),
       partitions,
     }))
     .filter(({ files }) => files.meta !== undefined)
   // The directories are grouped by their ids alone. `groupByNode` would take directories that share
   // a partition for copies of each other.
-  const nodes = Map.groupBy(roots, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
+  const nodes = Map.groupBy(logDirs, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
   for (const node of nodes.values()) {
-    const dirs = node.flatMap(({ partitions }) => partitions.map(({ shown }) => shown))
+    const dirs = node.flatMap(({ partitions }) => partitions.map(({ displayPath }) => displayPath))
     const disks = node.map(({ files }) => files)
-    checkTwins(dirs, reporter)
+    checkDuplicatePartitions(dirs, reporter)
     checkPlacement(fs, disks, logs, reporter, source.layouts)
   }
   reporter.flush()

@@ -10,7 +10,7 @@ import {
 import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import { IndexEntries } from './entry-reader.ts'
 import type { SoundBatch } from './log.ts'
-import type { PassedMarker } from './replay.ts'
+import type { ReplayedMarker } from './replay.ts'
 
 interface Entry {
   readonly n: number
@@ -24,9 +24,9 @@ interface Entry {
  * An entry whose last stable offset is right only if the next transaction of another producer
  * begins there. It waits until that batch is seen.
  */
-interface Awaited {
+interface PendingEntry {
   readonly entry: Entry
-  readonly marker: PassedMarker
+  readonly marker: ReplayedMarker
 }
 
 /**
@@ -46,10 +46,10 @@ export class TxnIndexCheck {
   readonly #reporter: FindingReporter
   readonly #servedFrom: bigint | undefined
   #next: Entry | undefined
-  #read = 0
+  #readCount = 0
   #lastOffset = -1n
   /** The entries that wait for the next transaction. All belong to one producer. */
-  #awaited: Awaited[] = []
+  #pending: PendingEntry[] = []
   /** The offset after the newest batch. */
   #nextOffset = -1n
   /** Whether some bytes could not be read, which may have held markers. */
@@ -79,14 +79,14 @@ export class TxnIndexCheck {
     if (this.#entries !== undefined) {
       const { partialBytes, zeroSlots, count } = this.#entries
       if (partialBytes > 0) {
-        this.#say(
+        this.#report(
           'I2-partial-entry',
           size - partialBytes,
           `${size} bytes are not a multiple of ${ABORTED_TXN_BYTES}`,
         )
       }
       if (zeroSlots > 0) {
-        this.#say(
+        this.#report(
           'I3-zero-tail',
           count * ABORTED_TXN_BYTES,
           zeroSlots === 1 ? 'the last entry is zeros' : `${zeroSlots} entries at the end are zeros`,
@@ -110,28 +110,28 @@ export class TxnIndexCheck {
 
   damaged(): void {
     this.#isUncertain = true
-    this.#awaited = []
+    this.#pending = []
   }
 
   /** Call this for each batch, and for a marker before {@link marker}. */
   batch({ batch, baseOffset, nextOffset }: SoundBatch): void {
     // After a gap the waiting entries cannot be judged, because compaction may have removed the
     // start of that transaction.
-    if (baseOffset !== this.#nextOffset) this.#awaited = []
+    if (baseOffset !== this.#nextOffset) this.#pending = []
     this.#nextOffset = nextOffset
-    const producerId = this.#awaited[0]?.marker.producerId
+    const producerId = this.#pending[0]?.marker.producerId
     if (producerId === undefined || !batch.isTransactional || batch.isControl) return
-    if (batch.producerId !== producerId) this.#settleAwaited(baseOffset)
+    if (batch.producerId !== producerId) this.#settlePending(baseOffset)
   }
 
-  marker(marker: PassedMarker): void {
+  marker(marker: ReplayedMarker): void {
     if (!marker.isAbort) return
     while (this.#next !== undefined && this.#next.lastOffset < marker.offset) this.#noSuchAbort()
     const entry = this.#next
     if (entry?.lastOffset !== marker.offset) {
       if (marker.firstOffset === undefined || !marker.isExact) return
       if (marker.firstBatch === undefined && marker.firstOffset < marker.gapEnd) return
-      this.#say(
+      this.#report(
         'X5-missing-entry',
         undefined,
         `the transaction of producer ${marker.producerId} from offset ${marker.firstOffset}, aborted at ${marker.offset}, is not in the index`,
@@ -143,15 +143,15 @@ export class TxnIndexCheck {
     this.#advance()
   }
 
-  #compare(entry: Entry, marker: PassedMarker): void {
+  #compare(entry: Entry, marker: ReplayedMarker): void {
     const at = entry.n * ABORTED_TXN_BYTES
-    const say = (
+    const reportMismatch = (
       code: FindingCode,
       what: string,
       stored: bigint,
       real: bigint | undefined,
     ): void => {
-      this.#say(
+      this.#report(
         code,
         at,
         `entry ${entry.n} has ${what} ${stored}, but according to the log it is ${real ?? 'none'}`,
@@ -159,22 +159,22 @@ export class TxnIndexCheck {
       )
     }
     if (entry.producerId !== marker.producerId) {
-      say('X4-producer', 'producer', entry.producerId, marker.producerId)
+      reportMismatch('X4-producer', 'producer', entry.producerId, marker.producerId)
     }
     if (entry.firstOffset < 0n) {
       const message = `entry ${entry.n} has the negative first offset ${entry.firstOffset}, so it aborts all earlier records of its producer`
-      this.#say('X4-first-offset', at, message, marker.offset)
+      this.#report('X4-first-offset', at, message, marker.offset)
       return
     }
     if (entry.firstOffset <= marker.lastCommitted) {
       const message = `entry ${entry.n} aborts the records of producer ${marker.producerId} from offset ${entry.firstOffset} on, but the log commits those at offset ${marker.lastCommitted}, so read_committed consumers miss them`
-      this.#say('X4-first-offset', at, message, marker.offset)
+      this.#report('X4-first-offset', at, message, marker.offset)
       return
     }
     // Missing batches can explain a low last stable offset, but not a negative one.
     if (entry.lastStableOffset < 0n) {
       const message = `entry ${entry.n} has the negative last stable offset ${entry.lastStableOffset}`
-      this.#say('X6-last-stable-offset', at, message, marker.offset)
+      this.#report('X6-last-stable-offset', at, message, marker.offset)
     }
     if (!marker.isExact) return
     const { gapEnd, firstBatch = marker.offset, firstOffset = marker.offset } = marker
@@ -184,15 +184,15 @@ export class TxnIndexCheck {
       (firstOffset < gapEnd || entry.firstOffset < gapEnd) && entry.firstOffset <= firstBatch
     if (marker.firstOffset === undefined && entry.firstOffset === marker.offset) {
       const message = `entry ${entry.n} records an abort without a transaction, as brokers up to 2.7 did`
-      this.#say('X4-older-writer', at, message, marker.offset)
+      this.#report('X4-older-writer', at, message, marker.offset)
     } else if (entry.firstOffset !== marker.firstOffset && !coversRest) {
-      say('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
+      reportMismatch('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
     }
     if (entry.lastStableOffset < 0n || entry.lastStableOffset === marker.lastStableOffset) return
     if (entry.lastStableOffset < gapEnd || marker.lastStableOffset < gapEnd) return
     const isAlone = marker.lastStableOffset === marker.offset + 1n
     if (isAlone && entry.lastStableOffset > marker.lastStableOffset) {
-      this.#awaited.push({ entry, marker })
+      this.#pending.push({ entry, marker })
     } else this.#wrongLastStableOffset(entry, marker)
   }
 
@@ -201,15 +201,15 @@ export class TxnIndexCheck {
    * @param start the offset at which the next transaction of another producer begins, or undefined
    * if none does
    */
-  #settleAwaited(start?: bigint): void {
-    for (const { entry, marker } of this.#awaited) {
+  #settlePending(start?: bigint): void {
+    for (const { entry, marker } of this.#pending) {
       if (entry.lastStableOffset !== start) this.#wrongLastStableOffset(entry, marker)
     }
-    this.#awaited = []
+    this.#pending = []
   }
 
-  #wrongLastStableOffset({ n, lastStableOffset }: Entry, marker: PassedMarker): void {
-    this.#say(
+  #wrongLastStableOffset({ n, lastStableOffset }: Entry, marker: ReplayedMarker): void {
+    this.#report(
       'X6-last-stable-offset',
       n * ABORTED_TXN_BYTES,
       `entry ${n} has last stable offset ${lastStableOffset}, but according to the log it is ${marker.lastStableOffset}`,
@@ -219,14 +219,14 @@ export class TxnIndexCheck {
 
   /** Reports the entries that no marker has matched. Call it at the end of the segment. */
   end(): void {
-    this.#settleAwaited()
+    this.#settlePending()
     while (this.#next !== undefined) this.#noSuchAbort()
   }
 
   #noSuchAbort(): void {
     const entry = this.#next
     if (entry !== undefined && !this.#isUncertain) {
-      this.#say(
+      this.#report(
         'X4-no-such-abort',
         entry.n * ABORTED_TXN_BYTES,
         `entry ${entry.n} names offset ${entry.lastOffset}, where no abort marker is`,
@@ -239,8 +239,8 @@ export class TxnIndexCheck {
   #advance(): void {
     this.#next = undefined
     const count = this.#entries?.count ?? 0
-    while (this.#read < count) {
-      const n = this.#read++
+    while (this.#readCount < count) {
+      const n = this.#readCount++
       const entry = this.#entry(n)
       const following = n + 1 < count ? this.#entry(n + 1).lastOffset : undefined
       const { lastOffset, firstOffset } = entry
@@ -251,11 +251,11 @@ export class TxnIndexCheck {
           ? ` from ${firstReleaseWith('readsWholeTxnVersion')} on`
           : ''
         const message = `entry ${n} has version ${version}, which Kafka refuses${since}`
-        this.#say('X1-version', at, message)
+        this.#report('X1-version', at, message)
       }
       const next = this.#nextBaseOffset
       if (lastOffset < this.#baseOffset || (next !== undefined && lastOffset >= next)) {
-        this.#say(
+        this.#report(
           'X2-outside-segment',
           at,
           `entry ${n} names offset ${lastOffset}, outside ${this.#baseOffset} to ${next === undefined ? 'the end' : next - 1n}`,
@@ -265,7 +265,7 @@ export class TxnIndexCheck {
       const isSwapped =
         following !== undefined && following <= lastOffset && following > this.#lastOffset
       if (lastOffset <= this.#lastOffset || isSwapped) {
-        this.#say(
+        this.#report(
           'X3-order',
           at,
           `entry ${n} names offset ${lastOffset}, after ${this.#lastOffset}${following === undefined ? '' : ` and before ${following}`}`,
@@ -273,7 +273,7 @@ export class TxnIndexCheck {
         continue
       }
       if (firstOffset > lastOffset) {
-        this.#say(
+        this.#report(
           'X3-order',
           at,
           `entry ${n} ends at offset ${lastOffset} and begins at ${firstOffset}`,
@@ -297,7 +297,7 @@ export class TxnIndexCheck {
     }
   }
 
-  #say(code: FindingCode, position: number | undefined, message: string, offset?: bigint): void {
+  #report(code: FindingCode, position: number | undefined, message: string, offset?: bigint): void {
     // These findings concern entries that decide which records a read_committed consumer gets.
     const decides = code.startsWith('X4') || code === 'X5-missing-entry'
     const isServed = this.#servedFrom !== undefined && (offset ?? 0n) >= this.#servedFrom

@@ -1,8 +1,8 @@
 import { basename } from 'node:path'
 import type { FileSystem } from '../../storage/index.ts'
 import type { FindingReporter } from '../../sources/finding.ts'
-import { isTakenByName, PassedOverSearch } from '../../sources/locate/passed-over.ts'
-import { takingCommand } from '../../sources/locate/passed-over-note.ts'
+import { isReadableIfNamed, SkippedEntrySearch } from '../../sources/locate/passed-over.ts'
+import { proposedCommandLine } from '../../sources/locate/passed-over-note.ts'
 
 /**
  * Reports a subdirectory that `verify` skips, because it is no part of the partition or log
@@ -10,13 +10,13 @@ import { takingCommand } from '../../sources/locate/passed-over-note.ts'
  * about the same directory.
  */
 export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {
-  const search = new PassedOverSearch(fs, [])
-  search.addFolder(dir)
-  const logs = search.found.filter(isTakenByName)
+  const search = new SkippedEntrySearch(fs, [])
+  search.addDir(dir)
+  const logs = search.found.filter(isReadableIfNamed)
   reporter.report(
     'N11-not-checked',
     { file: dir },
     `the directory ${basename(dir)} was not checked`,
-    logs.length === 0 ? undefined : `${takingCommand(fs, logs, 'verify')} checks its logs`,
+    logs.length === 0 ? undefined : `${proposedCommandLine(fs, logs, 'verify')} checks its logs`,
   )
 }

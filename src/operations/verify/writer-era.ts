@@ -24,14 +24,14 @@ export const BEFORE_0_11 = '0.10 or older'
  */
 export function zooKeeperReleases(
   fileSystem: FileSystem,
-  root: string,
+  logDir: string,
   { mode, meta }: { readonly mode: MetadataMode; readonly meta: MetaProperties | undefined },
 ): string | undefined {
   if (mode === 'kraft') return undefined
   // Kafka 2.4 began to write the cluster id into `meta.properties`, and 0.11 added
   // `log-start-offset-checkpoint`.
   if (meta?.clusterId !== undefined) return '2.4 to 3.9'
-  const hasLogStarts = fileSystem.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
+  const hasLogStarts = fileSystem.exists(join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME))
   if (!hasLogStarts) return BEFORE_0_11
   return meta === undefined ? undefined : '0.11 to 2.3'
 }

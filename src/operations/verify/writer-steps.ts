@@ -11,7 +11,7 @@ import {
 } from '../../sources/finding.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
-  dataRootOf,
+  logDirOf,
   DELETED_SUFFIX,
   type FileSystem,
   hasLiveWriter,
@@ -35,7 +35,7 @@ const isAtLogEnd: StepTest = ({ offset }, fs, dir) =>
  * The findings that a running writer causes for a moment, each with a test for the state of the
  * files at that moment.
  */
-const STEPS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
+const TRANSIENT_FINDINGS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
   // The files of a segment are renamed one by one, and its `.log` file goes first.
   'N4-unfinished-swap': always,
   'I1-orphan-index': ({ offset = 0n }, fs, dir) =>
@@ -57,7 +57,7 @@ const STEPS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
 
 export function isBeingWritten(fs: FileSystem, partitionDir: string): boolean {
   const dir = resolve(partitionDir)
-  return hasLiveWriter(fs, dir, dataRootOf(fs, dir))
+  return hasLiveWriter(fs, dir, logDirOf(fs, dir))
 }
 
 /**
@@ -66,7 +66,7 @@ export function isBeingWritten(fs: FileSystem, partitionDir: string): boolean {
  * disk can keep the writer there for longer. Without a running writer nobody takes the next step,
  * so the same findings are reported.
  */
-export class BesideWriter extends FindingReporter {
+export class LiveWriterFilter extends FindingReporter {
   readonly #fs: FileSystem
   readonly #dir: string
   readonly #reporter: FindingReporter
@@ -85,7 +85,7 @@ export class BesideWriter extends FindingReporter {
     message: string,
     cure?: Cure | string,
   ): void {
-    const isStep = STEPS[code]
+    const isStep = TRANSIENT_FINDINGS[code]
     const isLive = (): boolean => (this.#isLive ??= isBeingWritten(this.#fs, this.#dir))
     if (isStep !== undefined && isLive() && isStep(place, this.#fs, this.#dir)) return
     this.#reporter.report(code, place, message, cure)

@@ -6,7 +6,14 @@ import type {
 import { paint } from '../color.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, renderTable } from '../table.ts'
-import { formatMibRate, formatMs, nameWith, roomFor, TELLING, type TableOptions } from './layout.ts'
+import {
+  formatMibRate,
+  formatMs,
+  nameWith,
+  barWidthFor,
+  DISTINGUISHING_SETTINGS,
+  type BenchTableOptions,
+} from './layout.ts'
 
 const SIZES = ['size', 'recordSize', 'segmentSize', 'warmUpBytes']
 
@@ -14,9 +21,12 @@ const SIZES = ['size', 'recordSize', 'segmentSize', 'warmUpBytes']
  * Compares two files of benchmark results, A and B, run by run: throughput, then latencies, then
  * notes. A bar shows the throughput of B, on a scale in which A is half of the width.
  */
-export function renderComparison(files: BenchComparisons, options: TableOptions): string {
-  const pairs = files.pairs.map((pair) => ({ ...pair, name: nameWith(pair, TELLING) }))
-  const barWidth = roomFor(
+export function renderComparison(files: BenchComparisons, options: BenchTableOptions): string {
+  const pairs = files.pairs.map((pair) => ({
+    ...pair,
+    name: nameWith(pair, DISTINGUISHING_SETTINGS),
+  }))
+  const barWidth = barWidthFor(
     [
       pairs.map((pair) => pair.name),
       ['A MiB/s', ...pairs.map(({ a }) => formatMibRate(a.mibPerSecond))],
@@ -72,7 +82,7 @@ export function comparisonNotes(files: BenchComparisons): readonly string[] {
   const differing = areAllTheSame
     ? common.map((text) => `all: ${text}`)
     : pairs.flatMap((pair, i) =>
-        (texts[i] ?? []).map((text) => `${nameWith(pair, TELLING)}: ${text}`),
+        (texts[i] ?? []).map((text) => `${nameWith(pair, DISTINGUISHING_SETTINGS)}: ${text}`),
       )
   const machines = new Set(
     pairs
@@ -89,7 +99,7 @@ export function comparisonNotes(files: BenchComparisons): readonly string[] {
       : []),
     ...differing,
     ...machines,
-    ...lone.map(([file, run]) => `${nameWith(run, TELLING)} is only in ${file}`),
+    ...lone.map(([file, run]) => `${nameWith(run, DISTINGUISHING_SETTINGS)} is only in ${file}`),
   ]
 }
 

@@ -4,7 +4,7 @@ import { isInMemory } from '../../storage/index.ts'
 import { formatCount } from '../format.ts'
 
 /** How wide a table is, and whether it has colours. */
-export interface TableOptions {
+export interface BenchTableOptions {
   readonly width: number
   readonly color: boolean
 }
@@ -22,7 +22,7 @@ export interface NamedBench {
  * The settings that distinguish one run from another, in the order in which a run's name lists
  * them.
  */
-export const TELLING = [
+export const DISTINGUISHING_SETTINGS = [
   'from',
   'compression',
   'compressionLevel',
@@ -36,7 +36,7 @@ const MAX_BAR = 20
 const MIN_BAR = 8
 
 /** Returns the value of one of a run's settings. */
-export function fieldOf(run: Pick<NamedBench, 'config'>, key: string): unknown {
+export function benchSettingOf(run: Pick<NamedBench, 'config'>, key: string): unknown {
   const fields: Readonly<Record<string, unknown>> = { ...run.config }
   return fields[key]
 }
@@ -47,7 +47,7 @@ export function fieldOf(run: Pick<NamedBench, 'config'>, key: string): unknown {
  */
 export function nameWith(run: NamedBench, keys: readonly string[]): string {
   const parts = keys.flatMap((key) => {
-    const value = fieldOf(run, key)
+    const value = benchSettingOf(run, key)
     if (key === 'compressionLevel' && typeof value === 'number') return [`level ${value}`]
     if (typeof value !== 'string') return []
     return [key === 'fsync' ? `fsync ${value}` : value]
@@ -58,7 +58,7 @@ export function nameWith(run: NamedBench, keys: readonly string[]): string {
 /**
  * Returns the line that says where a benchmark ran, such as `Directory: /tmp (tmpfs, in memory)`.
  */
-export function placeText({ directory, fileSystem }: BenchPlace): string {
+export function benchDirectoryText({ directory, fileSystem }: BenchPlace): string {
   const type = isInMemory(fileSystem) ? `${fileSystem}, in memory` : fileSystem
   return `Directory: ${directory}${fileSystem === 'unknown' ? '' : ` (${type})`}`
 }
@@ -67,7 +67,7 @@ export function placeText({ directory, fileSystem }: BenchPlace): string {
  * Returns the width that is left for a bar beside these columns, between {@link MIN_BAR} and
  * {@link MAX_BAR}.
  */
-export function roomFor(columns: readonly (readonly string[])[], width: number): number {
+export function barWidthFor(columns: readonly (readonly string[])[], width: number): number {
   const taken = columns.map((texts) => Math.max(...texts.map((text) => text.length)) + 2)
   const left = width - taken.reduce((sum, each) => sum + each, 0)
   return Math.max(MIN_BAR, Math.min(MAX_BAR, left))

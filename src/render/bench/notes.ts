@@ -5,7 +5,7 @@
 import type { BenchMode, BenchResult } from '../../operations/bench/result.ts'
 import { readyKeyCountOf, valueCountOf } from '../../operations/bench/workload.ts'
 import { formatDuration, plural } from '../format.ts'
-import { formatRecordRate, nameWith, TELLING } from './layout.ts'
+import { formatRecordRate, nameWith, DISTINGUISHING_SETTINGS } from './layout.ts'
 
 const LONG_ROUND_MS = 30_000
 /**
@@ -64,7 +64,7 @@ export function resultNotes(run: BenchResult): readonly string[] {
   const notes: string[] = []
   if (run.recordsPerSecond < REACHED_SHARE * throughput) {
     notes.push(
-      `the rate of ${formatRecordRate(throughput)} records/s was not reached (${nameWith(run, TELLING)}); the latency includes the wait behind earlier batches`,
+      `the rate of ${formatRecordRate(throughput)} records/s was not reached (${nameWith(run, DISTINGUISHING_SETTINGS)}); the latency includes the wait behind earlier batches`,
     )
   }
   if (run.records < keys) {

@@ -1,13 +1,13 @@
 import { escapeLine } from '../../base/text/escape.ts'
 import type { BenchResult } from '../../operations/bench/result.ts'
 import { formatBytes, renderTable } from '../table.ts'
-import { nameWith, type TableOptions } from './layout.ts'
+import { nameWith, type BenchTableOptions } from './layout.ts'
 
 /**
  * Returns the table of how many bytes a replayed log takes now, and would take with each codec. The
  * list is empty if the benchmark did not replay a log.
  */
-export function storedTables(runs: readonly BenchResult[], options: TableOptions): string[] {
+export function storedTables(runs: readonly BenchResult[], options: BenchTableOptions): string[] {
   const log = runs[0]?.log
   if (log === undefined) return []
   const predictions = new Map(

@@ -2,9 +2,9 @@ import type { StreamBenchResult } from '../../operations/bench/stream.ts'
 import { paint } from '../color.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, formatDuration, renderTable } from '../table.ts'
-import { placeText } from './layout.ts'
+import { benchDirectoryText } from './layout.ts'
 
-const TELLING = ['method', 'to', 'reader', 'compression'] as const
+const DISTINGUISHING_SETTINGS = ['method', 'to', 'reader', 'compression'] as const
 const BAR_WIDTH = 16
 
 /**
@@ -17,15 +17,17 @@ export function renderStreamBenches(
 ): string {
   const [first] = runs
   if (first === undefined) return ''
-  const differing = TELLING.filter((key) => new Set(runs.map(({ config }) => config[key])).size > 1)
-  const shown = differing.length > 0 ? differing : (['method'] as const)
+  const differing = DISTINGUISHING_SETTINGS.filter(
+    (key) => new Set(runs.map(({ config }) => config[key])).size > 1,
+  )
+  const rowSettings = differing.length > 0 ? differing : (['method'] as const)
   const fastest = Math.max(...runs.map((run) => run.mibPerSecond))
   const table = renderTable({
     ...options,
     head: ['stream', 'MiB/s', '', 'rounds', 'CPU s/GiB', 'delay'],
     align: ['left', 'right', 'left', 'right', 'right', 'right'],
     rows: runs.map((run) => [
-      shown.map((key) => run.config[key]).join(', '),
+      rowSettings.map((key) => run.config[key]).join(', '),
       run.mibPerSecond.toFixed(0),
       paint('cyan', bar(run.mibPerSecond, fastest, BAR_WIDTH).padEnd(BAR_WIDTH), options.color),
       run.rounds.length > 1
@@ -37,7 +39,7 @@ export function renderStreamBenches(
         : formatDuration(run.eventLoopDelayMs),
     ]),
   })
-  const same = TELLING.filter((key) => !shown.includes(key as never))
+  const same = DISTINGUISHING_SETTINGS.filter((key) => !rowSettings.includes(key as never))
   const facts = [
     ['stream', same.map((key) => first.config[key]).join(', ')].join(' '),
     `${formatBytes(first.bytes)} of log`,
@@ -48,7 +50,7 @@ export function renderStreamBenches(
   ]
   const head = paint(
     'dim',
-    `${facts.join(' · ')}\n${machine.join(' · ')}\n${placeText(first)}`,
+    `${facts.join(' · ')}\n${machine.join(' · ')}\n${benchDirectoryText(first)}`,
     options.color,
   )
   const foot = `delay: the longest event-loop delay, with ${first.config.stalledReaders} stalled readers connected`

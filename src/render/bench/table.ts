@@ -5,15 +5,15 @@ import { plural } from '../format.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, formatCount, formatDuration, renderTable, textWidth } from '../table.ts'
 import {
-  fieldOf,
+  benchSettingOf,
   formatMibRate,
   formatMs,
   formatRecordRate,
   nameWith,
-  placeText,
-  roomFor,
-  TELLING,
-  type TableOptions,
+  benchDirectoryText,
+  barWidthFor,
+  DISTINGUISHING_SETTINGS,
+  type BenchTableOptions,
 } from './layout.ts'
 import { storedTables } from './stored-table.ts'
 
@@ -24,15 +24,17 @@ const LEFT = 'left' as const
  * Renders the results of `bench`. A single run takes three lines. Several runs are shown in tables,
  * with bars of one scale. Benchmarks of opening a log always get a table of their times.
  */
-export function renderBenches(runs: readonly BenchResult[], options: TableOptions): string {
+export function renderBenches(runs: readonly BenchResult[], options: BenchTableOptions): string {
   const [first] = runs
   if (first === undefined) return ''
   const stored = storedTables(runs, options)
   if (runs.length === 1 && first.bench !== 'open')
     return `${[singleRunText(first), ...stored].join('\n\n')}\n`
-  const differing = TELLING.filter((key) => new Set(runs.map((run) => fieldOf(run, key))).size > 1)
+  const differing = DISTINGUISHING_SETTINGS.filter(
+    (key) => new Set(runs.map((run) => benchSettingOf(run, key))).size > 1,
+  )
   const named = runs.map((run) => ({ ...run, name: nameWith(run, differing) }))
-  const same = TELLING.filter((key) => !differing.includes(key))
+  const same = DISTINGUISHING_SETTINGS.filter((key) => !differing.includes(key))
   // If codecs are compared, rates count uncompressed bytes. Measured in bytes of the log, the codec
   // that compresses best would look slowest.
   const countsValues = differing.includes('compression') || differing.includes('compressionLevel')
@@ -65,7 +67,7 @@ function singleRunText(run: BenchResult): string {
   const latencies = Object.entries({ p50, p95, p99, 'p99.9': p999, max }).map(
     ([name, ms]) => `${name} ${formatMs(ms)}`,
   )
-  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}\n${placeText(run)}`
+  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}\n${benchDirectoryText(run)}`
 }
 
 function keysAndHeaders({ config: { keys, headers } }: BenchResult): string[] {
@@ -102,7 +104,7 @@ function withValueRates(run: NamedRun): NamedRun {
   }
 }
 
-function throughputTable(runs: readonly NamedRun[], options: TableOptions): string {
+function throughputTable(runs: readonly NamedRun[], options: BenchTableOptions): string {
   const fastest = Math.max(...runs.map((run) => run.mibPerSecond))
   const withSpread = runs.some((run) => spreadOf(run) !== undefined)
   const columns = {
@@ -111,7 +113,7 @@ function throughputTable(runs: readonly NamedRun[], options: TableOptions): stri
     records: runs.map((run) => formatRecordRate(run.recordsPerSecond)),
   }
   const lastTitle = withSpread ? 'rounds, MiB/s' : 'time'
-  const barWidth = roomFor(
+  const barWidth = barWidthFor(
     [
       runs.map((run) => run.name),
       ['MiB/s', ...columns.rate],
@@ -134,7 +136,7 @@ function throughputTable(runs: readonly NamedRun[], options: TableOptions): stri
   })
 }
 
-function latencyTable(runs: readonly NamedRun[], options: TableOptions): string {
+function latencyTable(runs: readonly NamedRun[], options: BenchTableOptions): string {
   return renderTable({
     ...options,
     head: ['a batch takes, ms', 'p50', 'p95', 'p99', 'p99.9', 'max'],
@@ -146,7 +148,7 @@ function latencyTable(runs: readonly NamedRun[], options: TableOptions): string 
   })
 }
 
-function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[] {
+function ratioTables(runs: readonly NamedRun[], options: BenchTableOptions): string[] {
   if (runs.every(({ config }) => config.compression === 'none')) return []
   const rows = runs.map((run) => [
     run.name,
@@ -161,11 +163,11 @@ function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[]
  * Returns the table for benchmarks of opening a log. It has no p99, because openings are few, so
  * the higher percentiles would all be the slowest one.
  */
-function openingTable(runs: readonly NamedRun[], options: TableOptions): string {
+function openingTable(runs: readonly NamedRun[], options: BenchTableOptions): string {
   const slowest = Math.max(...runs.map((run) => run.latencyMs.p50))
   const times = runs.map(({ latencyMs: { p50, p95, max } }) => [p50, p95, max].map(formatMs))
   const rates = runs.map((run) => formatCount(run.mibPerSecond))
-  const barWidth = roomFor(
+  const barWidth = barWidthFor(
     [
       ['an opening takes, ms', ...runs.map((run) => run.name)],
       ...['p50', 'p95', 'max'].map((title, at) => [title, ...times.map((row) => row[at] ?? '')]),
@@ -188,7 +190,7 @@ function openingTable(runs: readonly NamedRun[], options: TableOptions): string 
 function headline(
   runs: readonly BenchResult[],
   same: readonly string[],
-  { color, width }: TableOptions,
+  { color, width }: BenchTableOptions,
 ): string {
   const [run] = runs
   if (run === undefined) return ''
@@ -198,7 +200,7 @@ function headline(
     run.config.records === undefined
       ? `${formatBytes(run.config.size)}${payloadDigest === undefined ? ' of log' : ''}`
       : plural(run.config.records, 'record'),
-    `${String(fieldOf(run, 'recordsPerBatch'))} records of ${formatBytes(Number(fieldOf(run, 'recordSize')))} a batch`,
+    `${String(benchSettingOf(run, 'recordsPerBatch'))} records of ${formatBytes(Number(benchSettingOf(run, 'recordSize')))} a batch`,
   ]
   const load = [
     ...(payloadDigest === undefined
@@ -222,7 +224,7 @@ function headline(
   ]
   const line = facts.join(' · ')
   const fitted = line.length > textWidth(width) ? line.replace(' · ', '\n') : line
-  const lines = [fitted, load.join(' · '), machine.join(' · '), placeText(run)].filter(
+  const lines = [fitted, load.join(' · '), machine.join(' · '), benchDirectoryText(run)].filter(
     (each) => each !== '',
   )
   return paint('dim', lines.join('\n'), color)

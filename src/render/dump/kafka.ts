@@ -201,7 +201,7 @@ function decodedText(
     const { key, value } = found
     if (key === undefined) return ` payload: ${value === null ? '' : framedText(value)}`
     const data = value === null ? '' : String(value.data)
-    const shown =
+    const printedData =
       decoder === 'transactions' && release?.hasTransactionStateNames === true
         ? data.replace(
             /"transactionStatus":(\d+)/,
@@ -209,7 +209,8 @@ function decodedText(
               `"transactionStatus":${JSON.stringify(TRANSACTION_STATES[Number(state)] ?? state)}`,
           )
         : data
-    const payload = value === null ? '<DELETE>' : `{"version":"${value.version}","data":${shown}}`
+    const payload =
+      value === null ? '<DELETE>' : `{"version":"${value.version}","data":${printedData}}`
     return ` key: {"type":"${key.typeId}","data":${key.data}} payload: ${payload}`
   }
   const isFramed = decoder === 'metadata' || decoder === 'remote-metadata'

@@ -24,8 +24,8 @@ export const ndjsonFormat: DumpFormat = {
     const { unproven } = item
     // A damaged or misplaced batch has `unproven` if the dump was asked to show records that it
     // cannot trust.
-    const shown = unproven ?? (item.valid ? item.batch : undefined)
-    if (!options.deep || shown === undefined) {
+    const listedBatch = unproven ?? (item.valid ? item.batch : undefined)
+    if (!options.deep || listedBatch === undefined) {
       yield `${fields}}\n`
       return
     }
@@ -33,7 +33,7 @@ export const ndjsonFormat: DumpFormat = {
     const out = acquireTextBuffer()
     try {
       out.text(`${fields},"${unproven === undefined ? 'records' : 'unproven'}":[`)
-      writeRecords(out, viewsOfRecords(shown, item.decoded ?? shown.records()), options)
+      writeRecords(out, viewsOfRecords(listedBatch, item.decoded ?? listedBatch.records()), options)
       out.ascii(']}\n')
       yield* out.parts()
     } finally {

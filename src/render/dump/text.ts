@@ -22,7 +22,7 @@ import { ByteEscapes } from '../../base/text/text-buffer.ts'
  * The human-readable format of `dump`: a heading over columns, two lines for each batch, and one
  * for each index entry. It fits 80 columns unless the numbers are huge.
  */
-export const textFormat: DumpFormat = {
+export const textDumpFormat: DumpFormat = {
   begin(target) {
     const head = HEADS[target.kind]
     const columns = head === undefined ? BATCH_HEAD : head
@@ -35,14 +35,14 @@ export const textFormat: DumpFormat = {
     const { unproven } = item
     // A damaged or misplaced batch has `unproven` if the dump was asked to show records that it
     // cannot trust.
-    const shown = unproven ?? (item.valid ? item.batch : undefined)
-    if (shown === undefined) return
+    const listedBatch = unproven ?? (item.valid ? item.batch : undefined)
+    if (listedBatch === undefined) return
     let count = 0
-    for (const record of shown.records()) {
+    for (const record of listedBatch.records()) {
       const parts = options.skipsRecordMetadata === true ? [] : metadataOf(record)
       if (unproven !== undefined) parts.unshift('UNPROVEN')
       if (parts.length > 0) yield `${RECORD_INDENT}${parts.join('  ')}\n`
-      yield* recordLines(shown, item.decoded?.[count++] ?? record, options)
+      yield* recordLines(listedBatch, item.decoded?.[count++] ?? record, options)
     }
   },
 
@@ -120,8 +120,9 @@ function batchLines({ batch, position, valid, misplaced }: DumpedBatch): string 
   const more = batch.deleteHorizonMs
   const horizon = more === undefined ? '' : `${DETAIL_INDENT}delete horizon ${formatTime(more)}\n`
   const invalid = valid ? '' : `${DETAIL_INDENT}DAMAGED, crc 0x${batch.crc.toString(16)}\n`
-  const elsewhere = misplaced === undefined ? '' : `${DETAIL_INDENT}MISPLACED, its ${misplaced}\n`
-  return `${line}\n${DETAIL_INDENT}${details.join('  ')}\n${horizon}${invalid}${elsewhere}`
+  const misplacedLine =
+    misplaced === undefined ? '' : `${DETAIL_INDENT}MISPLACED, its ${misplaced}\n`
+  return `${line}\n${DETAIL_INDENT}${details.join('  ')}\n${horizon}${invalid}${misplacedLine}`
 }
 
 function metadataOf({ offset, timestamp, key, value }: LogRecord): string[] {

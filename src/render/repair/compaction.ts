@@ -1,13 +1,13 @@
 import type { CleanerBound, CompactionPass } from '../../operations/repair/compact.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import { formatBytes, formatCount, formatLogOffsets } from '../table.ts'
-import { repairText, type TextLength } from './result.ts'
+import { repairText, type RepairTextOptions } from './result.ts'
 
 /**
  * Renders the result of the `compact` command: what the cleaner's pass removed, and then what
  * changed on the disk.
  */
-export function compactionText(pass: CompactionPass, length?: TextLength): string {
+export function compactionText(pass: CompactionPass, length?: RepairTextOptions): string {
   return `${passText(pass)}\n${repairText(pass, length)}`
 }
 

@@ -1,7 +1,7 @@
 import type { EraseResult } from '../../operations/repair/erase.ts'
 import { formatCount, plural, sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
-import { repairText, type TextLength } from './result.ts'
+import { repairText, type RepairTextOptions } from './result.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 
 const MAX_SHOWN_RANGES = 20
@@ -10,7 +10,10 @@ const MAX_SHOWN_RANGES = 20
  * Renders the result of the `erase` command: which records are erased from each partition, and
  * notes on where copies of them may remain. A note that several partitions have is printed once.
  */
-export function erasureText(results: readonly EraseResult[], length: TextLength = {}): string {
+export function erasureText(
+  results: readonly EraseResult[],
+  length: RepairTextOptions = {},
+): string {
   const { width = 80 } = length
   const line = (text: string): string => `${wrap(text, width)}\n`
   const changed = results.filter(({ recordsErased }) => recordsErased > 0)
@@ -32,14 +35,14 @@ export function erasureText(results: readonly EraseResult[], length: TextLength 
 }
 
 function erasedText({ recordsErased, erasedOffsets, moreRanges, dryRun }: EraseResult): string {
-  const shown = erasedOffsets
+  const listedRanges = erasedOffsets
     .slice(0, MAX_SHOWN_RANGES)
     .map(({ firstOffset: first, lastOffset: last }) =>
       first === last ? first : `${first}-${last}`,
     )
-  const more = erasedOffsets.length - shown.length + moreRanges
+  const more = erasedOffsets.length - listedRanges.length + moreRanges
   const isOne = recordsErased === 1
   const verb = dryRun === true ? 'would be' : isOne ? 'was' : 'were'
   const rest = more === 0 ? '' : `, and ${formatCount(more)} more`
-  return `${plural(recordsErased, 'record')} ${verb} erased, at ${isOne ? 'offset' : 'offsets'} ${shown.join(', ')}${rest}.`
+  return `${plural(recordsErased, 'record')} ${verb} erased, at ${isOne ? 'offset' : 'offsets'} ${listedRanges.join(', ')}${rest}.`
 }

@@ -2,14 +2,14 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { QuorumRevival } from '../../operations/repair/quorum/revive.ts'
 import { sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
-import { repairText, type TextLength } from './result.ts'
+import { repairText, type RepairTextOptions } from './result.ts'
 
 /**
  * Renders the result of `recover --only-voter`, which makes one node the only voter of a KRaft
  * quorum that has lost its majority: the repair, its effect on the partitions, and how to start the
  * cluster.
  */
-export function revivalText(result: QuorumRevival, layout: TextLength = {}): string {
+export function revivalText(result: QuorumRevival, layout: RepairTextOptions = {}): string {
   const { width = 80 } = layout
   const { voter, wasOnlyVoter, source, epoch, warnings, losses, strays, mayLackLeader } =
     result.quorum

@@ -24,7 +24,7 @@ const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
 }
 
 /** The options for the text of a repair. */
-export interface TextLength {
+export interface RepairTextOptions {
   /** Whether all files and findings are listed. */
   readonly isVerbose?: boolean
   /**
@@ -47,7 +47,7 @@ export interface TextLength {
  */
 export function repairText(
   result: RepairResult,
-  { isVerbose = false, isQuestion = false, width = 80, isNew = () => true }: TextLength = {},
+  { isVerbose = false, isQuestion = false, width = 80, isNew = () => true }: RepairTextOptions = {},
 ): string {
   const { dryRun } = result
   const once = (advice: string): string[] => (isNew(advice) ? [advice] : [])
@@ -107,10 +107,16 @@ function shortFindings(findings: readonly RepairFinding[], width: number): strin
       const message = isOne ? first.message : first.message.replace(/^it /, 'each ')
       const bytes = sumOf([first, ...others].map((each) => each.bytes ?? 0)) ?? 0
       const isOfSegment = parseFileName(basename(first.file))?.baseOffset !== undefined
-      return { ...first, file, message, bytes, mayGo: isOfSegment && first.position === undefined }
+      return {
+        ...first,
+        file,
+        message,
+        bytes,
+        isElidable: isOfSegment && first.position === undefined,
+      }
     },
   )
-  const hidden = new Set(merged.filter(({ mayGo }) => mayGo).slice(2, -1))
+  const hidden = new Set(merged.filter(({ isElidable }) => isElidable).slice(2, -1))
   const [firstHidden] = hidden
   return merged.flatMap((finding) => {
     if (hidden.size < 2 || !hidden.has(finding)) return findingText(finding, width)

@@ -1,13 +1,13 @@
 /** Words the warnings and notes that the `retain` command prints around its plan. */
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { KeptLog, RetentionOutlook } from '../../operations/repair/retention-outlook.ts'
+import type { KeptLog, RetentionImpact } from '../../operations/repair/retention-outlook.ts'
 import { formatBytes } from '../format.ts'
 import type { RepairCommandText } from '../../sources/hints.ts'
 
 /** Returns the warnings that are printed before a retention plan and the request to confirm it. */
-export function retentionWarnings(outlook: RetentionOutlook, command: RepairCommandText): string[] {
-  const { metadataErrors } = outlook
+export function retentionWarnings(impact: RetentionImpact, command: RepairCommandText): string[] {
+  const { metadataErrors } = impact
   const remedy =
     metadataErrors.length > 0
       ? ''
@@ -17,21 +17,21 @@ export function retentionWarnings(outlook: RetentionOutlook, command: RepairComm
       (message) =>
         `the metadata log cannot be read completely, so the topics' own limits do not apply, and only its readable part shows which topics are compacted: ${message}`,
     ),
-    ...about(
-      outlook.unknownTopics,
+    ...noteIfAny(
+      impact.unknownTopics,
       (names) =>
         `the configs of ${names} are unknown, so this may delete records that compaction or unlimited retention would keep${remedy}`,
     ),
-    ...about(
-      outlook.unlimitedTopics,
+    ...noteIfAny(
+      impact.unlimitedTopics,
       (names) => `--config overrides the unlimited retention of ${names}`,
     ),
-    ...about(
-      outlook.protectedTopics,
+    ...noteIfAny(
+      impact.protectedTopics,
       (names) =>
         `--config does not lower the limits of ${names}, because applications keep their state there; it does for a topic that --topic names`,
     ),
-    ...outlook.misdated.map(
+    ...impact.misdated.map(
       (dir) =>
         `a time index of ${dir} is wrong, so a broker may remove recent records or keep old ones; "${command('reindex', dir)}" rebuilds it`,
     ),
@@ -39,31 +39,31 @@ export function retentionWarnings(outlook: RetentionOutlook, command: RepairComm
 }
 
 /** Returns notes on what occupies the space that the plan does not free, and on how to free it. */
-export function heldSpaceNotes(outlook: RetentionOutlook, command: RepairCommandText): string[] {
+export function remainingSpaceNotes(impact: RetentionImpact, command: RepairCommandText): string[] {
   return [
     ...sized(
-      outlook.deletedBytes,
+      impact.deletedBytes,
       '.deleted files',
       'a broker removes them when it starts, and you may delete them now',
     ),
     ...sized(
-      outlook.backupBytes,
+      impact.backupBytes,
       'the backups of repairs',
       'delete the kafkats-cut-* directories that you no longer need',
     ),
-    ...outlook.largestLogs.map(
+    ...impact.largestLogs.map(
       (log) => `${log.partition} holds ${formatBytes(log.bytes)}${causeText(log, command)}`,
     ),
   ]
 }
 
-function about(names: readonly string[], text: (names: string) => string): string[] {
+function noteIfAny(names: readonly string[], text: (names: string) => string): string[] {
   return names.length === 0 ? [] : [text(namesText(names))]
 }
 
 function sized(sizes: ReadonlyMap<string, number>, what: string, remedy: string): string[] {
   const total = formatBytes([...sizes.values()].reduce((sum, bytes) => sum + bytes, 0))
-  return about([...sizes.keys()], (names) => `${what} hold ${total} in ${names}; ${remedy}`)
+  return noteIfAny([...sizes.keys()], (names) => `${what} hold ${total} in ${names}; ${remedy}`)
 }
 
 function causeText(

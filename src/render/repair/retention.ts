@@ -7,11 +7,11 @@ import { escapeLine } from '../../base/text/escape.ts'
 import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
 import type { RetentionPass } from '../../operations/repair/retain.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { LOG_SUFFIX, parsePartitionFolder } from '../../storage/index.ts'
+import { LOG_SUFFIX, parsePartitionDir } from '../../storage/index.ts'
 import { formatBytes, formatCount, plural } from '../format.ts'
 import { renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
-import { repairText, type TextLength } from './result.ts'
+import { repairText, type RepairTextOptions } from './result.ts'
 
 /** The heading for each reason why a partition was spared. */
 const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
@@ -26,7 +26,7 @@ const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
 
 const ABOVE_LIMIT = 'Above retention.bytes, but without a whole segment to remove'
 
-interface RetentionLayout extends TextLength {
+interface RetentionLayout extends RepairTextOptions {
   /**
    * Whether the backups are in the partition directories, so that removing segments frees no space.
    */
@@ -73,11 +73,11 @@ export function retentionText(
 }
 
 function topicOf({ partition }: RetentionOutcome): string {
-  return parsePartitionFolder(basename(partition))?.topic ?? basename(partition)
+  return parsePartitionDir(basename(partition))?.topic ?? basename(partition)
 }
 
 /** Whether a partition gets a text of its own, beside the row of its topic. */
-export function isPrintedInFull(pass: RetentionPass, { isVerbose }: TextLength): boolean {
+export function isPrintedInFull(pass: RetentionPass, { isVerbose }: RepairTextOptions): boolean {
   return isVerbose === true || needsAttention(pass)
 }
 

@@ -6,7 +6,7 @@ import { escapeLine } from '../../base/text/escape.ts'
 import { hasWork, type RepairResult } from '../../operations/repair/result.ts'
 import { formatCount, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
-import type { TextLength } from './result.ts'
+import type { RepairTextOptions } from './result.ts'
 
 /**
  * Whether a repair has made only routine changes. The output only counts such partitions, and does
@@ -33,7 +33,7 @@ function isStillDamaged({ isStillDamaged, lacking = [] }: RepairResult): boolean
 export function repairSummary(
   results: readonly RepairResult[],
   failed: number,
-  { isVerbose = false, width = 80 }: TextLength = {},
+  { isVerbose = false, width = 80 }: RepairTextOptions = {},
 ): string {
   const folded = isVerbose ? [] : results.filter(isHealthy)
   const lines = [countsLine(results, failed), ...foldedLines(folded)]

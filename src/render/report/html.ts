@@ -7,7 +7,7 @@ export class Html {
   }
 }
 
-export type Content = Html | string | number | bigint | readonly Content[] | undefined
+export type HtmlContent = Html | string | number | bigint | readonly HtmlContent[] | undefined
 
 const ENTITIES: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -22,11 +22,11 @@ const ENTITIES: Readonly<Record<string, string>> = {
  * because names from a directory can hold anything. Invisible characters, and those that change the
  * writing direction, are shown as escapes.
  */
-export function markup(parts: TemplateStringsArray, ...values: readonly Content[]): Html {
+export function markup(parts: TemplateStringsArray, ...values: readonly HtmlContent[]): Html {
   return new Html(parts.reduce((text, part, i) => text + contentText(values[i - 1]) + part))
 }
 
-function contentText(content: Content): string {
+function contentText(content: HtmlContent): string {
   if (content === undefined) return ''
   if (content instanceof Html) return content.text
   if (typeof content === 'object') return content.map(contentText).join('')

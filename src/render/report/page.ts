@@ -51,9 +51,9 @@ export function reportPage(report: Report, program: string): string {
     ['partitions', info.kind === 'data-root' ? 'Partitions' : 'Pictures'],
     ['next', 'Next'],
   ]
-  const isRoot = info.kind === 'data-root'
+  const isLogDir = info.kind === 'data-root'
   const sums: readonly (readonly [string, string])[] = [
-    ...(isRoot ? [['partitions', formatCount(verified.partitions)] as const] : []),
+    ...(isLogDir ? [['partitions', formatCount(verified.partitions)] as const] : []),
     ['segments', formatCount(verified.segments)],
     ['batches', formatCount(verified.batches)],
     ['valid records', formatCount(verified.records)],

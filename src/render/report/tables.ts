@@ -4,7 +4,7 @@ import type { GroupSummary } from '../../operations/summary/groups.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, plural } from '../format.ts'
 import { BEYOND_END, PROBLEMS } from '../summary/groups.ts'
 import { steps } from './charts.ts'
-import { type Content, type Html, markup } from './html.ts'
+import { type HtmlContent, type Html, markup } from './html.ts'
 
 const MAX_TOPICS = 500
 const MAX_GROUPS = 200
@@ -22,7 +22,7 @@ interface Column {
 export function table(options: {
   readonly label: string
   readonly columns: readonly Column[]
-  readonly rows: readonly (readonly Content[])[]
+  readonly rows: readonly (readonly HtmlContent[])[]
   /** The number of rows that were left out. */
   readonly more?: number
 }): Html {
@@ -48,9 +48,9 @@ function barCell(text: string, value: number, most: number): Html {
 
 export function topicsSection({ topics, verified }: Report): Html | undefined {
   if (topics === undefined) return undefined
-  const shown = topics.slice(0, MAX_TOPICS)
-  const most = Math.max(0, ...shown.map(({ bytes }) => bytes))
-  const rows = shown.map((topic) => {
+  const listed = topics.slice(0, MAX_TOPICS)
+  const most = Math.max(0, ...listed.map(({ bytes }) => bytes))
+  const rows = listed.map((topic) => {
     const { rate, partitionsOfCluster: all, partitions } = topic
     return [
       topic.topic,
@@ -79,7 +79,7 @@ export function topicsSection({ topics, verified }: Report): Html | undefined {
       ? undefined
       : markup`<p class="more">The topics have ${formatCount(total)} records by the batch headers from each log start offset on, whatever their checksums. The ${formatCount(verified.records)} valid records above are those of all intact batches.</p>`
   return markup`<section id="topics"><h2>Topics</h2>
-${table({ label: 'Topics', columns, rows, more: topics.length - shown.length })}${difference}${settingsTable(shown)}</section>
+${table({ label: 'Topics', columns, rows, more: topics.length - listed.length })}${difference}${settingsTable(listed)}</section>
 `
 }
 
@@ -101,9 +101,9 @@ export function groupsSection({ groups: found }: Report): Html | undefined {
     return markup`<section id="groups"><h2>Groups</h2><p>No group has committed an offset here.</p></section>\n`
   }
   const lagOf = ({ lag }: GroupSummary): number => Number(lag ?? 0n)
-  const shown = [...groups].sort((a, b) => lagOf(b) - lagOf(a)).slice(0, MAX_GROUPS)
-  const most = Math.max(0, ...shown.map(lagOf))
-  const rows = shown.map((group) => [
+  const listed = [...groups].sort((a, b) => lagOf(b) - lagOf(a)).slice(0, MAX_GROUPS)
+  const most = Math.max(0, ...listed.map(lagOf))
+  const rows = listed.map((group) => [
     group.groupId,
     group.type,
     group.state,
@@ -125,14 +125,14 @@ export function groupsSection({ groups: found }: Report): Html | undefined {
       : markup`<p>${plural(unreadable, 'record of __consumer_offsets is', 'records of __consumer_offsets are')} of a newer Kafka, or not valid.</p>`
   return markup`<section id="groups"><h2>Groups</h2>
 <p>The lag is the number of offsets between a committed offset and the high watermark of the log here.</p>
-${table({ label: 'Groups', columns, rows, more: groups.length - shown.length })}${newer}${shown.map(groupDetails)}</section>
+${table({ label: 'Groups', columns, rows, more: groups.length - listed.length })}${newer}${listed.map(groupDetails)}</section>
 `
 }
 
 function groupDetails({ groupId, offsets, members }: GroupSummary): Html {
-  const shown = offsets.slice(0, MAX_OFFSETS)
-  const most = Math.max(0, ...shown.map(({ lag }) => Number(lag ?? 0n)))
-  const rows = shown.map((each) => [
+  const listed = offsets.slice(0, MAX_OFFSETS)
+  const most = Math.max(0, ...listed.map(({ lag }) => Number(lag ?? 0n)))
+  const rows = listed.map((each) => [
     `${each.topic}-${each.partition}`,
     each.offset,
     each.logEndOffset ?? '',
@@ -163,7 +163,7 @@ function groupDetails({ groupId, offsets, members }: GroupSummary): Html {
     { title: 'Partitions', isNumber: true },
   ]
   return markup`<details><summary>${groupId}</summary>
-${table({ label: `Offsets of ${groupId}`, columns, rows, more: offsets.length - shown.length })}${
+${table({ label: `Offsets of ${groupId}`, columns, rows, more: offsets.length - listed.length })}${
     clients.length === 0
       ? undefined
       : table({

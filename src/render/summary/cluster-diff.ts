@@ -70,11 +70,11 @@ export function clusterDiffText(
 function rowsOf({ partition, replicas }: PartitionStates): string[][] {
   return replicas.map((replica) => {
     const { broker, path, log, lost } = replica
-    const isClear =
+    const isBrokerUnique =
       broker !== null && replicas.every((each) => each === replica || each.broker !== broker)
     return [
       partition,
-      isClear || path === null ? String(broker) : dirname(path),
+      isBrokerUnique || path === null ? String(broker) : dirname(path),
       log === null || log.lastEpoch < 0 ? '' : String(log.lastEpoch),
       log?.logEndOffset.toString() ?? '',
       stateText(replica),

@@ -28,14 +28,14 @@ export function clusterTransactionsText(
   options: Options,
 ): string {
   const { mode, width, color } = options
-  const shown = transactions.filter(({ status }) => mode === 'list' || status !== 'live')
+  const listed = transactions.filter(({ status }) => mode === 'list' || status !== 'live')
   const summary = wrap(sentences(transactions, options).join(' '), textWidth(width))
-  if (shown.length === 0) return `${summary}\n`
+  if (listed.length === 0) return `${summary}\n`
   const table = renderTable({
     head: ['partition', 'producer', 'offset', 'blocks', 'age', 'status', 'transactional id'],
     align: ['left', 'right', 'right', 'right', 'right', 'left', 'left'],
     names: [0, 6],
-    rows: shown.map((each) => [
+    rows: listed.map((each) => [
       `${each.topic}-${each.partition}`,
       each.producerId.toString(),
       each.firstOffset.toString(),
@@ -59,7 +59,7 @@ function sentences(all: readonly ClusterTransaction[], { mode, isComplete }: Opt
     said.push(`${plural(aborted.length, 'transaction was', 'transactions were')} aborted.`)
   if (hanging.length > 0) {
     said.push(`${plural(hanging.length, 'transaction hangs', 'transactions hang')}.`)
-    if (hanging.some(({ topic }) => topic === OFFSETS_TOPIC)) said.push(OF_OFFSETS)
+    if (hanging.some(({ topic }) => topic === OFFSETS_TOPIC)) said.push(OFFSETS_TOPIC_WARNING)
     const them = hanging.length === 1 ? 'it' : 'them'
     if (mode === 'list') said.push(`--abort-hanging --execute aborts ${them}.`)
     if (mode === 'plan') said.push(`Nothing was changed. --execute aborts ${them}.`)
@@ -69,4 +69,4 @@ function sentences(all: readonly ClusterTransaction[], { mode, isComplete }: Opt
   return [all.length === 0 ? 'No open transactions.' : 'No transaction hangs.']
 }
 
-const OF_OFFSETS = `In ${OFFSETS_TOPIC} that stops compaction, and consumers that wait for its offsets cannot start.`
+const OFFSETS_TOPIC_WARNING = `In ${OFFSETS_TOPIC} that stops compaction, and consumers that wait for its offsets cannot start.`

@@ -1,7 +1,11 @@
 /**
  * Renders the result of `diff` for two replicas or two log directories, which are called A and B.
  */
-import type { Alone, PartitionDiff, ReplicaDiff } from '../../operations/diff/replica-diff.ts'
+import type {
+  UnmatchedBatches,
+  PartitionDiff,
+  ReplicaDiff,
+} from '../../operations/diff/replica-diff.ts'
 import {
   formatBytes,
   formatCount,
@@ -50,7 +54,7 @@ export function diffText(diff: ReplicaDiff): string {
  * Returns a row for each partition of two log directories that differs or is damaged, and then the
  * number of those that are the same.
  */
-export function rootDiffText(
+export function logDirDiffText(
   results: readonly PartitionDiff[],
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
@@ -108,7 +112,7 @@ export function matchHintText(
   return `\n${wrapHint([text, ...commands].join('\n'), textWidth(width))}\n`
 }
 
-function aloneLines(name: string, alone: Alone): string[] {
+function aloneLines(name: string, alone: UnmatchedBatches): string[] {
   if (alone.batches === 0) return [`Only in ${name}: nothing`]
   const { ranges, moreRanges, batches, records, bytes } = alone
   const more = moreRanges + Math.max(0, ranges.length - SHOWN_RANGES)

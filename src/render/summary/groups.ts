@@ -128,12 +128,13 @@ export const BEYOND_END =
 const MAX_NAMED = 3
 
 /** Whether a transaction is open between the offset and the log end. */
-function isHeld({ offset, logEndOffset, lastStableOffset }: GroupOffset): boolean {
+function isBlockedByTransaction({ offset, logEndOffset, lastStableOffset }: GroupOffset): boolean {
   if (logEndOffset === null || lastStableOffset === null) return false
   return offset <= lastStableOffset && lastStableOffset < logEndOffset
 }
 
-const HELD = 'at or before an open transaction, which consumers of committed records cannot pass'
+const BLOCKED_BY_TRANSACTION =
+  'at or before an open transaction, which consumers of committed records cannot pass'
 
 /**
  * Returns a line for each kind of problem and group. If many groups have one kind, they share a
@@ -142,7 +143,7 @@ const HELD = 'at or before an open transaction, which consumers of committed rec
 function problemsText(groups: readonly GroupSummary[], width: number): string[] {
   const kinds: readonly (readonly [string, (offset: GroupOffset) => boolean])[] = [
     [BEYOND_END, ({ isBeyondLogEnd }) => isBeyondLogEnd === true],
-    [HELD, isHeld],
+    [BLOCKED_BY_TRANSACTION, isBlockedByTransaction],
     ...Object.entries(PROBLEMS).map(
       ([problem, text]) => [text, (offset: GroupOffset) => offset.problem === problem] as const,
     ),

@@ -27,7 +27,7 @@ export function infoText(
   ]
   const column = Math.max(...lines.map(([label]) => label.length)) + 2
   const indent = `\n${' '.repeat(column + 2)}`
-  const shown = lines.map(
+  const factLines = lines.map(
     ([label, text]) =>
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
@@ -35,7 +35,7 @@ export function infoText(
   const others = problems.slice(urgent.length)
   const parts = [
     ...urgent.map((text) => wrap(sentence(text), width)),
-    `${escapeLine(path)}: ${'nodeIds' in facts ? 'the log directories of a cluster' : KINDS[kind]}\n${shown.join('\n')}`,
+    `${escapeLine(path)}: ${'nodeIds' in facts ? 'the log directories of a cluster' : KINDS[kind]}\n${factLines.join('\n')}`,
   ]
   const addList = (head: string, items: readonly string[]): void => {
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import type {
   ListenerSummary,
@@ -124,7 +124,7 @@ function quorumParts({ quorum, copies = [], brokers }: MetadataSummary, options:
     align: ['left', 'right', 'right', 'right', 'right'],
     rows: copies.map(
       ({ path, nodeId, lastEpoch, endOffset, snapshotOffset, damage, conflict }, i) => [
-        basename(path) === METADATA_FOLDER ? dirname(path) : path,
+        basename(path) === METADATA_DIR_NAME ? dirname(path) : path,
         ...[nodeId, lastEpoch, endOffset, snapshotOffset].map((each) => String(each ?? '')),
         [i === 0 && 'best', damage !== null && 'damaged', conflict !== null && 'other history']
           .filter(Boolean)

@@ -2,7 +2,7 @@ import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import type { ProducerRow } from '../../operations/summary/producers.ts'
 import type { SegmentStats } from '../../operations/summary/segment-stats.ts'
 import type { TransactionalId } from '../../operations/summary/transactional-ids.ts'
-import type { TransactionState } from '../../operations/summary/transactions.ts'
+import type { PartitionTransactionState } from '../../operations/summary/transactions.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
@@ -17,26 +17,26 @@ interface TextOptions {
   readonly color?: boolean
 }
 
-interface Named<R> {
+interface ResultOfPartition<R> {
   readonly partition: string
   readonly result: R
 }
 
 /** Whether anything was ever written to a partition. */
-export function hasOffsets({ result }: Named<PartitionOffsets>): boolean {
+export function hasOffsets({ result }: ResultOfPartition<PartitionOffsets>): boolean {
   return result.logEndOffset > 0n
 }
 
 export function producersOverview(
-  rows: readonly Named<readonly ProducerRow[]>[],
+  rows: readonly ResultOfPartition<readonly ProducerRow[]>[],
   options: TextOptions = {},
 ): string {
-  const shown = rows.filter(({ result }) => result.length > 0)
-  if (shown.length === 0) return 'No producers.\n'
+  const nonEmpty = rows.filter(({ result }) => result.length > 0)
+  if (nonEmpty.length === 0) return 'No producers.\n'
   const table = renderTable({
     head: ['partition', 'producers', 'with an open\ntransaction', 'last written'],
     align: ['left', 'right', 'right', 'left'],
-    rows: shown.map(({ partition, result }) => {
+    rows: nonEmpty.map(({ partition, result }) => {
       const open = result.filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
       return [
         partition,
@@ -55,15 +55,15 @@ function greatest(times: readonly bigint[]): bigint {
 }
 
 export function segmentsOverview(
-  rows: readonly Named<readonly SegmentStats[]>[],
+  rows: readonly ResultOfPartition<readonly SegmentStats[]>[],
   options: TextOptions = {},
 ): string {
-  const shown = rows.filter(({ result }) => result.some(({ size }) => size > 0))
-  if (shown.length === 0) return 'No records.\n'
+  const nonEmpty = rows.filter(({ result }) => result.some(({ size }) => size > 0))
+  if (nonEmpty.length === 0) return 'No records.\n'
   const table = renderTable({
     head: ['partition', 'segments', 'records', 'bytes', 'codecs', 'last time'],
     align: ['left', 'right', 'right', 'right', 'left', 'left'],
-    rows: shown.map(({ partition, result }) => {
+    rows: nonEmpty.map(({ partition, result }) => {
       const codecs = new Set(result.flatMap(({ compression }) => Object.keys(compression)))
       return [
         partition,
@@ -84,19 +84,21 @@ export function segmentsOverview(
  * coordinator knows.
  */
 export function transactionsOverview(
-  rows: readonly Named<TransactionState>[],
+  rows: readonly ResultOfPartition<PartitionTransactionState>[],
   ids: readonly TransactionalId[],
   options: TextOptions = {},
 ): string {
   const names = new Map(ids.map((id) => [id.producerId, escapeLine(id.transactionalId)]))
-  const held = rows.filter(({ result }) => result.open.length > 0 || isHeld(result))
+  const blocked = rows.filter(
+    ({ result }) => result.open.length > 0 || isStableOffsetBlocked(result),
+  )
   const parts: string[] = []
-  if (held.length === 0) parts.push('No transaction blocks read_committed consumers.')
+  if (blocked.length === 0) parts.push('No transaction blocks read_committed consumers.')
   else {
     const table = renderTable({
       head: ['partition', 'last stable', 'open', 'held by', 'since'],
       align: ['left', 'right', 'right', 'left', 'left'],
-      rows: held.map(({ partition, result }) => [
+      rows: blocked.map(({ partition, result }) => [
         partition,
         result.lastStableOffset.toString(),
         formatCount(result.open.length),
@@ -127,12 +129,12 @@ export function transactionsOverview(
   return `${parts.join('\n\n')}\n`
 }
 
-function isHeld({ holder }: TransactionState): boolean {
+function isStableOffsetBlocked({ holder }: PartitionTransactionState): boolean {
   return holder.kind === 'open' || holder.kind === 'unreplicated'
 }
 
 function holderCells(
-  { holder }: TransactionState,
+  { holder }: PartitionTransactionState,
   names: ReadonlyMap<bigint, string>,
 ): readonly [by: string, since: string] {
   if (holder.kind === 'unreplicated') return ['the high watermark', '']

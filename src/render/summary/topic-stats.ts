@@ -1,5 +1,5 @@
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { SetAsideLog } from '../../operations/summary/set-aside.ts'
+import type { UncountedLog } from '../../operations/summary/set-aside.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { TopicStats } from '../../operations/summary/topic-stats.ts'
 import { formatBytes, formatCount, renderTable } from '../table.ts'
@@ -34,7 +34,7 @@ export function topicStatsText(
   })
 }
 
-const SET_ASIDE_KINDS: Readonly<Record<SetAsideLog['suffix'], string>> = {
+const UNCOUNTED_DIR_KINDS: Readonly<Record<UncountedLog['suffix'], string>> = {
   '-stray': 'stray',
   '-future': 'future',
   '-delete': 'deleted',
@@ -44,7 +44,7 @@ const SET_ASIDE_KINDS: Readonly<Record<SetAsideLog['suffix'], string>> = {
  * Returns a note for each kind of directory that uses disk space but is in no row: `-stray`,
  * `-future` and `-delete`.
  */
-export function setAsideNotes(logs: readonly SetAsideLog[]): string[] {
+export function uncountedDirNotes(logs: readonly UncountedLog[]): string[] {
   return Array.from(
     Map.groupBy(logs, ({ suffix }) => suffix),
     ([suffix, all]) => {
@@ -52,7 +52,7 @@ export function setAsideNotes(logs: readonly SetAsideLog[]): string[] {
       const names = all.map(({ path, bytes }) =>
         all.length === 1 ? path : `${path} (${formatBytes(bytes)})`,
       )
-      return `no row counts the ${total} in ${SET_ASIDE_KINDS[suffix]} partitions: ${namesText(names)}`
+      return `no row counts the ${total} in ${UNCOUNTED_DIR_KINDS[suffix]} partitions: ${namesText(names)}`
     },
   )
 }

@@ -1,10 +1,10 @@
-import { type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import { type SchemaComparison, inField, type Problem, problem } from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { shortName } from '../short-name.ts'
 import { type AvroField, type AvroType, typeName } from './parse.ts'
 
 /** Avro's promotions: the other writer's types that each reader's type can read. */
-const ALSO_READS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>> = {
+const PROMOTIONS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>> = {
   long: ['int'],
   float: ['int', 'long'],
   double: ['int', 'long', 'float'],
@@ -21,7 +21,7 @@ const ALSO_READS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>>
 export function compareAvro(
   reader: AvroType,
   writer: AvroType,
-  comparison: Comparison,
+  comparison: SchemaComparison,
   field = 'the value',
 ): Problem[] {
   const compare = (own: AvroType, other: AvroType): Problem[] =>
@@ -29,7 +29,7 @@ export function compareAvro(
   return comparison.once(reader, writer, () => {
     if (writer.kind === 'union') return writer.branches.flatMap((branch) => compare(reader, branch))
     if (reader.kind === 'union') {
-      const fitting = namesakesIn(reader.branches, writer).filter((branch) =>
+      const fitting = branchesMatchingName(reader.branches, writer).filter((branch) =>
         matches(branch, writer, comparison),
       )
       // Decoders take the branch with the writer's full name, even if another would fit.
@@ -68,7 +68,7 @@ export function compareAvro(
 function compareField(
   { name, aliases, type, json }: AvroField,
   fields: ReadonlyMap<string, AvroField>,
-  comparison: Comparison,
+  comparison: SchemaComparison,
 ): Problem[] {
   comparison.spend(1 + aliases.length)
   const [written, other] = new Set([name, ...aliases].flatMap((each) => fields.get(each) ?? []))
@@ -91,7 +91,7 @@ const indexes = new WeakMap<
  * an alias, or all unnamed ones if it has no name. They are indexed, because a union of events can
  * have thousands.
  */
-function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[] {
+function branchesMatchingName(branches: readonly AvroType[], writer: AvroType): AvroType[] {
   const namesOf = (type: AvroType): string[] =>
     'name' in type ? [type.name, ...type.aliases].map(shortName) : ['']
   const index =
@@ -107,9 +107,9 @@ function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[
 }
 
 /** Whether the kinds and names of two types match, without looking at what they contain. */
-function matches(reader: AvroType, writer: AvroType, comparison: Comparison): boolean {
+function matches(reader: AvroType, writer: AvroType, comparison: SchemaComparison): boolean {
   comparison.spend(1 + ('name' in reader ? reader.aliases.length : 0))
-  if (reader.kind !== writer.kind) return ALSO_READS[reader.kind]?.includes(writer.kind) === true
+  if (reader.kind !== writer.kind) return PROMOTIONS[reader.kind]?.includes(writer.kind) === true
   if (!('name' in reader && 'name' in writer)) return true
   return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)
 }

@@ -1,6 +1,6 @@
 import { InvalidInputError } from '../../base/errors.ts'
 import { type Json, JsonNumber, type JsonObject, parseJsonTree, printJson } from '../json-tree.ts'
-import { checkedName, checkLevel } from '../limits.ts'
+import { checkedName, checkNestingLevel } from '../limits.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
 /**
@@ -13,12 +13,12 @@ const STRING_OR_COMMENT = /("[^"\\]*(?:\\[^][^"\\]*)*"?)|\/\/.*|\/\*[^]*?(?:\*\/
  * The JSON object that a type or field was parsed from, which is kept for its doc, default and
  * properties.
  */
-interface Written {
+interface WithSourceJson {
   readonly json: JsonObject
 }
 
 /** A named type or a field. The name and aliases of a type are full names, with their namespace. */
-interface Named extends Written {
+interface Named extends WithSourceJson {
   readonly name: string
   readonly aliases: readonly string[]
 }
@@ -36,9 +36,9 @@ export type NamedType = Named &
 
 export type AvroType =
   | NamedType
-  | (Written & { readonly kind: (typeof PRIMITIVES)[number] })
-  | (Written & { readonly kind: 'array' | 'map'; readonly item: AvroType })
-  | (Written & { readonly kind: 'union'; readonly branches: readonly AvroType[] })
+  | (WithSourceJson & { readonly kind: (typeof PRIMITIVES)[number] })
+  | (WithSourceJson & { readonly kind: 'array' | 'map'; readonly item: AvroType })
+  | (WithSourceJson & { readonly kind: 'union'; readonly branches: readonly AvroType[] })
 
 const NO_MEMBERS: JsonObject = new Map()
 
@@ -72,7 +72,7 @@ class AvroParser {
     const kind = json instanceof Map ? json.get('type') : undefined
     if (!(json instanceof Map) || typeof kind !== 'string')
       throw new InvalidInputError(`${printJson(json)} is not a type`)
-    checkLevel(level)
+    checkNestingLevel(level)
     if (kind === 'array' || kind === 'map') {
       const item = member(json, kind === 'array' ? 'items' : 'values')
       return { kind, json, item: this.type(item, namespace, level + 1) }

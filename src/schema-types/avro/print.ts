@@ -6,7 +6,7 @@ import { type AvroField, type AvroType, isPrimitive, type NamedType, namespaceOf
  * The members that Avro defines for a type, and below for a field. All other members are custom
  * properties.
  */
-const OF_TYPES = [
+const TYPE_MEMBERS = [
   'type',
   'name',
   'namespace',
@@ -18,7 +18,7 @@ const OF_TYPES = [
   'items',
   'values',
 ]
-const OF_FIELDS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
+const FIELD_MEMBERS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 
 type Member = readonly [name: string, value: Json | undefined]
 
@@ -55,7 +55,7 @@ export function avroJson(
       ['default', defaultOf(given)],
       ['order', order === 'ascending' ? undefined : order],
       aliases(names),
-      ...properties(json, OF_FIELDS),
+      ...properties(json, FIELD_MEMBERS),
     ])
   }
   const definition = (type: NamedType, outer: string): Json => {
@@ -76,7 +76,7 @@ export function avroJson(
       ['namespace', namespace === outer ? undefined : namespace],
       ['doc', textIn(json, 'doc')],
       ...own,
-      ...properties(json, OF_TYPES),
+      ...properties(json, TYPE_MEMBERS),
       aliases(type.aliases.map(relative)),
     ])
   }
@@ -97,7 +97,7 @@ export function avroJson(
         type.kind === 'map' ? 'values' : 'items',
         'item' in type ? tree(type.item, namespace) : undefined,
       ],
-      ...properties(type.json, OF_TYPES),
+      ...properties(type.json, TYPE_MEMBERS),
     ])
     return object.size === 1 ? type.kind : object
   }

@@ -1,6 +1,6 @@
 import { InvalidInputError } from '../../base/errors.ts'
 import { type Json, JsonNumber, printJson } from '../json-tree.ts'
-import { checkLevel, StepBudget } from '../limits.ts'
+import { checkNestingLevel, StepBudget } from '../limits.ts'
 import { type AvroType, type NamedType, typeName } from './parse.ts'
 
 const NAME = /^[A-Za-z_]\w*$/
@@ -46,7 +46,7 @@ export function validateAvro(defined: Iterable<NamedType>): void {
  */
 function fits(type: AvroType, value: Json | undefined, budget: StepBudget, level: number): boolean {
   budget.spend()
-  checkLevel(level)
+  checkNestingLevel(level)
   const inside = (inner: AvroType, each: Json | undefined): boolean =>
     fits(inner, each, budget, level + 1)
   switch (type.kind) {

@@ -5,7 +5,7 @@ import type { JsonNode } from './parse.ts'
  * The keywords that are left out of the bundle. They only name schemas, or hold or refer to named
  * ones.
  */
-const OF_NAMES = ['$id', 'id', '$anchor', '$schema', '$ref', '$defs', 'definitions']
+const NAMING_KEYWORDS = ['$id', 'id', '$anchor', '$schema', '$ref', '$defs', 'definitions']
 
 /**
  * Returns a parsed JSON Schema and its references as one document, in which each `$ref` points to a
@@ -18,7 +18,7 @@ export function bundledSchema(root: JsonNode): unknown {
     if (!(json instanceof Map)) return json
     const object: JsonObject = new Map()
     for (const [keyword, value] of json) {
-      if (OF_NAMES.includes(keyword) || keyword === '$async') continue
+      if (NAMING_KEYWORDS.includes(keyword) || keyword === '$async') continue
       // OpenAPI's `nullable` only widens a `type`, and Ajv refuses any other use of it.
       if (keyword === 'nullable' && (value !== true || !json.has('type'))) continue
       const nodes = inner.get(keyword)

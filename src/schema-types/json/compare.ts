@@ -4,22 +4,28 @@
  * for one type. A reader "reads" a writer if it accepts the writer's values.
  */
 import { RE2JS, RE2JSException } from 're2js'
-import { isTooLarge } from '../../base/text/pattern-size.ts'
-import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import { isPatternTooLarge } from '../../base/text/pattern-size.ts'
+import {
+  cannotJudge,
+  type SchemaComparison,
+  inField,
+  type Problem,
+  problem,
+} from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { type BranchPair, Overlaps } from './overlaps.ts'
 import { type JsonNode, memberOf } from './parse.ts'
 import {
   EVERYTHING,
   inner,
-  NEWER,
-  NONE,
+  NEWER_KEYWORDS,
+  NO_SUBSCHEMAS,
   requiredOf,
   type Rules,
   type Shape,
   shapeOf,
-  single,
-  VALIDATING,
+  subschemaAt,
+  VALIDATING_KEYWORDS,
 } from './shape.ts'
 import { compareValues, valueKey } from './values.ts'
 
@@ -38,16 +44,20 @@ const PAIRWISE = ['additionalItems', 'items', 'patternProperties', 'prefixItems'
  * Checks by Confluent's rules whether `reader` can read data that was written with `writer`. A
  * keyword that those rules do not cover must be equal on both sides.
  */
-export function compareJson(reader: JsonNode, writer: JsonNode, comparison: Comparison): Problem[] {
+export function compareJson(
+  reader: JsonNode,
+  writer: JsonNode,
+  comparison: SchemaComparison,
+): Problem[] {
   return new JsonComparer(comparison, [reader, writer]).nodes(reader, writer)
 }
 
 class JsonComparer {
-  readonly #comparison: Comparison
+  readonly #comparison: SchemaComparison
   readonly #overlaps = new Overlaps()
   readonly #roots: readonly [JsonNode, JsonNode]
 
-  constructor(comparison: Comparison, roots: readonly [JsonNode, JsonNode]) {
+  constructor(comparison: SchemaComparison, roots: readonly [JsonNode, JsonNode]) {
     this.#comparison = comparison
     this.#roots = roots
   }
@@ -108,7 +118,7 @@ class JsonComparer {
     // A reader's branch that has grown into another is a problem, unless it has replaced that
     // branch or has only moved.
     const wider = this.#overlaps
-      .newIn(pairs)
+      .findNew(pairs)
       .find(
         (pair) =>
           own.some((each) => each !== pair.reader && reads(each, pair.writer)) &&
@@ -189,7 +199,7 @@ class JsonComparer {
    * at least the same properties.
    */
   #keepsParts(reader: JsonNode, writer: JsonNode): boolean {
-    return [...(writer.inner.get('allOf') ?? NONE)].every(([place, part]) =>
+    return [...(writer.inner.get('allOf') ?? NO_SUBSCHEMAS)].every(([place, part]) =>
       this.#evaluatesAllOf(reader.inner.get('allOf')?.get(place), part),
     )
   }
@@ -205,7 +215,7 @@ class JsonComparer {
     return (
       names.every((name) => reader.inner.get('properties')?.has(name)) &&
       this.#keepsParts(reader, writer) &&
-      [...VALIDATING].every(
+      [...VALIDATING_KEYWORDS].every(
         (each) =>
           ['allOf', 'properties', 'required'].includes(each) ||
           this.#isSameKeyword(each, reader, writer),
@@ -218,8 +228,11 @@ class JsonComparer {
    * the writer's values fall to its `unevaluated` keyword.
    */
   #rest(reader: Rules, writer: Rules, keyword: string, unevaluated: string): Problem[] {
-    const written = single(writer, keyword)
-    return this.nodes(single(reader, keyword) ?? (written && single(reader, unevaluated)), written)
+    const written = subschemaAt(writer, keyword)
+    return this.nodes(
+      subschemaAt(reader, keyword) ?? (written && subschemaAt(reader, unevaluated)),
+      written,
+    )
   }
 
   #properties(reader: Rules, writer: Rules): Problem[] {
@@ -246,11 +259,14 @@ class JsonComparer {
     // `additionalProperties`.
     const byPattern = this.#comparison.anyOf(patterned, (each) => this.nodes(own, each))
     const [ownRest, writtenRest] = [reader, writer].map((each) =>
-      single(each, 'additionalProperties'),
+      subschemaAt(each, 'additionalProperties'),
     )
     const problems =
       byPattern ??
-      this.nodes(own ?? ownRest ?? single(reader, 'unevaluatedProperties'), written ?? writtenRest)
+      this.nodes(
+        own ?? ownRest ?? subschemaAt(reader, 'unevaluatedProperties'),
+        written ?? writtenRest,
+      )
     if (problems.length === 0 || written !== undefined || shapeOf(writtenRest) !== EVERYTHING)
       return problems
     return problem(
@@ -265,7 +281,7 @@ class JsonComparer {
   #patterned(name: string, rules: Rules): JsonNode[] | undefined {
     const found: JsonNode[] = []
     for (const [pattern, node] of inner(rules, 'patternProperties')) {
-      if (isTooLarge(pattern)) return undefined
+      if (isPatternTooLarge(pattern)) return undefined
       try {
         const compiled = RE2JS.compile(pattern)
         this.#comparison.spend(pattern.length + compiled.programSize() * (name.length + 1))
@@ -281,7 +297,7 @@ class JsonComparer {
   #isSameKeyword(keyword: string, a: JsonNode, b: JsonNode): boolean {
     const [own, other] = [memberOf(a.json, keyword), memberOf(b.json, keyword)]
     if (own === undefined || other === undefined) return own === other
-    if (NEWER.includes(keyword) && a.draft !== b.draft) return false
+    if (NEWER_KEYWORDS.includes(keyword) && a.draft !== b.draft) return false
     if (keyword === '$ref' && a.target !== undefined) return this.#isSame(a.target, b.target)
     const [ours, theirs] = [a.inner.get(keyword), b.inner.get(keyword)]
     if (ours !== undefined) {
@@ -303,7 +319,7 @@ class JsonComparer {
     if (b === undefined) return false
     if (!(a.json instanceof Map && b.json instanceof Map)) return this.#isEqual(a, b)
     const differences = (): Problem[] =>
-      [...VALIDATING].every((keyword) => this.#isSameKeyword(keyword, a, b))
+      [...VALIDATING_KEYWORDS].every((keyword) => this.#isSameKeyword(keyword, a, b))
         ? []
         : problem('they differ')
     return this.#comparison.once(a, b, differences).length === 0

@@ -7,7 +7,7 @@
 import { type Json, JsonNumber } from '../json-tree.ts'
 import { SchemaLimitError, StepBudget } from '../limits.ts'
 import { type JsonNode, memberOf } from './parse.ts'
-import { inner, requiredOf, type Rules, type Shape, shapeOf, single } from './shape.ts'
+import { inner, requiredOf, type Rules, type Shape, shapeOf, subschemaAt } from './shape.ts'
 import { valueKey } from './values.ts'
 
 /**
@@ -74,15 +74,15 @@ export class Overlaps {
    * For each of the writer's branches, finds a reader's branch that overlaps it although its
    * counterpart in the writer did not. Returns those pairs.
    */
-  newIn(pairs: readonly BranchPair[]): BranchPair[] {
+  findNew(pairs: readonly BranchPair[]): BranchPair[] {
     const found: BranchPair[] = []
     try {
       for (const { writer: reached } of pairs) {
         const grown = pairs.find(
           ({ reader, writer }) =>
             writer !== reached &&
-            !this.#areApart(reader, reached) &&
-            this.#areApart(writer, reached),
+            !this.#areExclusive(reader, reached) &&
+            this.#areExclusive(writer, reached),
         )
         if (grown !== undefined) found.push({ reader: grown.reader, writer: reached })
       }
@@ -94,11 +94,11 @@ export class Overlaps {
   }
 
   /** Whether no value matches both shapes, as far as these rules can tell or assume. */
-  #areApart(a: Shape, b: Shape, depth = 0): boolean {
+  #areExclusive(a: Shape, b: Shape, depth = 0): boolean {
     this.#budget.spend()
-    if (a.kind === 'all') return a.parts.some((part) => this.#areApart(part, b, depth))
-    if (a.kind !== 'rules') return a.parts.every((part) => this.#areApart(part, b, depth))
-    if (b.kind !== 'rules') return this.#areApart(b, a, depth)
+    if (a.kind === 'all') return a.parts.some((part) => this.#areExclusive(part, b, depth))
+    if (a.kind !== 'rules') return a.parts.every((part) => this.#areExclusive(part, b, depth))
+    if (b.kind !== 'rules') return this.#areExclusive(b, a, depth)
     const keyOf = ({ keywords }: Rules, keyword: string): string =>
       valueKey(keywords.get(keyword), this.#budget)
     return (
@@ -110,7 +110,7 @@ export class Overlaps {
       this.#refusesValues(b, a) ||
       this.#excludes(a, b) ||
       this.#excludes(b, a) ||
-      this.#areApartInside(a, b, depth + 1)
+      this.#areExclusiveInside(a, b, depth + 1)
     )
   }
 
@@ -132,14 +132,15 @@ export class Overlaps {
       if (size > Number(valueKey(most, this.#budget))) return true
     }
     const rest =
-      single(allowing, 'additionalProperties') ?? single(allowing, 'unevaluatedProperties')
+      subschemaAt(allowing, 'additionalProperties') ??
+      subschemaAt(allowing, 'unevaluatedProperties')
     if (rest === undefined || rest.json === true) return false
     const required = [...requiredOf(needing)]
     this.#budget.spend(required.length)
     return required.some((name) => !inner(allowing, 'properties').has(name))
   }
 
-  #areApartInside(a: Rules, b: Rules, depth: number): boolean {
+  #areExclusiveInside(a: Rules, b: Rules, depth: number): boolean {
     return NESTED.some((keyword) => {
       const names = new Set([...inner(a, keyword).keys(), ...inner(b, keyword).keys()])
       this.#budget.spend(names.size)
@@ -151,7 +152,7 @@ export class Overlaps {
         // `#excludes` checks.
         if (keyword === 'additionalProperties' && (own?.json === false || other?.json === false))
           return false
-        return depth > MAX_DEPTH || this.#areApart(shapeOf(own), shapeOf(other), depth)
+        return depth > MAX_DEPTH || this.#areExclusive(shapeOf(own), shapeOf(other), depth)
       })
     })
   }
@@ -188,7 +189,9 @@ function schemaAt(rules: Rules, keyword: string, name: string): JsonNode | undef
   const isPosition = keyword === 'items' || keyword === 'prefixItems'
   return (
     inner(rules, keyword).get(name) ??
-    (isPosition ? (single(rules, 'items') ?? single(rules, 'additionalItems')) : undefined)
+    (isPosition
+      ? (subschemaAt(rules, 'items') ?? subschemaAt(rules, 'additionalItems'))
+      : undefined)
   )
 }
 

@@ -3,16 +3,16 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { draftOf, type JsonDraft } from './drafts.ts'
 import type { Schema } from '../schema.ts'
 import { type Json, parseJsonTree } from '../json-tree.ts'
-import { checkedName, checkLevel } from '../limits.ts'
+import { checkedName, checkNestingLevel } from '../limits.ts'
 
 /** The keywords whose value is a schema or a list of schemas. */
-const WITH_SCHEMAS = new Set(
+const SUBSCHEMA_KEYWORDS = new Set(
   'additionalItems additionalProperties allOf anyOf contains else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties'.split(
     ' ',
   ),
 )
 /** The keywords whose value is an object of schemas, by name. */
-const WITH_NAMED_SCHEMAS = new Set(
+const NAMED_SUBSCHEMA_KEYWORDS = new Set(
   '$defs definitions dependencies dependentSchemas patternProperties properties'.split(' '),
 )
 /** The base URL of documents that have no absolute `$id`. */
@@ -90,7 +90,7 @@ class Documents {
   ): JsonNode {
     const known = this.#nodes.get(json)
     if (known !== undefined) return known
-    checkLevel(level)
+    checkNestingLevel(level)
     const id = memberOf(json, draft === 'draft-04' ? 'id' : '$id')
     const [path = '', fragment] = typeof id === 'string' ? id.split('#') : []
     // Versions of one schema often share an `$id`. The first document keeps it, and a later one
@@ -131,8 +131,8 @@ class Documents {
 }
 
 function schemasUnder(keyword: string, value: Json): (readonly [string, Json])[] | undefined {
-  if (WITH_NAMED_SCHEMAS.has(keyword)) return value instanceof Map ? [...value] : undefined
-  if (!WITH_SCHEMAS.has(keyword)) return undefined
+  if (NAMED_SUBSCHEMA_KEYWORDS.has(keyword)) return value instanceof Map ? [...value] : undefined
+  if (!SUBSCHEMA_KEYWORDS.has(keyword)) return undefined
   return Array.isArray(value) ? value.map((each, i) => [String(i), each]) : [['', value]]
 }
 

@@ -1,6 +1,6 @@
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { parseDecimal } from '../../base/text/decimal-order.ts'
+import { parseComparableDecimal } from '../../base/text/decimal-order.ts'
 import { type JsonDraft, validatorOf } from './drafts.ts'
 import { isRecord } from '../is-record.ts'
 import type { Schema } from '../schema.ts'
@@ -41,7 +41,7 @@ export function jsonSchema(
  * but not its notation, so 1e-07 equals 1E-7, and 1.0 differs from 1.
  */
 function numberKey(text: string): string {
-  const decimal = parseDecimal(text)
+  const decimal = parseComparableDecimal(text)
   return decimal?.sign === 0 ? text.replace(/^-/, '') : JSON.stringify(decimal)
 }
 

@@ -6,31 +6,38 @@
 import type { Json } from '../json-tree.ts'
 import { type JsonNode, memberOf } from './parse.ts'
 
-const OF_NUMBERS = 'minimum maximum exclusiveMinimum exclusiveMaximum multipleOf'.split(' ')
+const NUMBER_KEYWORDS = 'minimum maximum exclusiveMinimum exclusiveMaximum multipleOf'.split(' ')
 /** The keywords that restrict only the values of one type. */
-const OF_TYPE = new Map<Json | undefined, readonly string[]>([
-  ['integer', OF_NUMBERS],
-  ['number', OF_NUMBERS],
+const KEYWORDS_BY_TYPE = new Map<Json | undefined, readonly string[]>([
+  ['integer', NUMBER_KEYWORDS],
+  ['number', NUMBER_KEYWORDS],
   ['string', 'minLength maxLength pattern'.split(' ')],
   ['array', 'items minItems maxItems uniqueItems'.split(' ')],
   ['object', 'properties additionalProperties required minProperties maxProperties'.split(' ')],
 ])
-const TYPED = new Set([...OF_TYPE.values()].flat())
+const TYPED = new Set([...KEYWORDS_BY_TYPE.values()].flat())
 /** The keywords that older drafts ignore, and whose meaning therefore depends on the draft. */
-export const NEWER =
+export const NEWER_KEYWORDS =
   'dependentRequired dependentSchemas maxContains minContains prefixItems unevaluatedItems unevaluatedProperties $dynamicRef $recursiveRef'.split(
     ' ',
   )
 /** The keywords for which the compatibility check has no rule of its own. See `Rules.unjudged`. */
 const UNJUDGED = new Set([
-  ...NEWER,
+  ...NEWER_KEYWORDS,
   ...'additionalItems contains dependencies else if not patternProperties propertyNames then'.split(
     ' ',
   ),
 ])
 const COMBINING = ['$ref', 'allOf', 'anyOf', 'oneOf']
 /** The keywords that affect validation. All others are annotations. */
-export const VALIDATING = new Set(['type', 'enum', 'const', ...COMBINING, ...TYPED, ...UNJUDGED])
+export const VALIDATING_KEYWORDS = new Set([
+  'type',
+  'enum',
+  'const',
+  ...COMBINING,
+  ...TYPED,
+  ...UNJUDGED,
+])
 
 /**
  * The keywords of a schema that apply to one of its types, or to all values if it names no type.
@@ -57,7 +64,7 @@ export const EVERYTHING: Rules = rulesOf(
   undefined,
 )
 
-export const NONE: ReadonlyMap<string, JsonNode> = new Map()
+export const NO_SUBSCHEMAS: ReadonlyMap<string, JsonNode> = new Map()
 
 const shapes = new WeakMap<JsonNode, Shape>()
 
@@ -96,10 +103,10 @@ function rulesOf(node: JsonNode, type: Json | undefined): Rules {
   const isClosed = node.inner.has('unevaluatedProperties') || node.inner.has('unevaluatedItems')
   const keywords = new Map<string, Json>()
   const unjudged: string[] = []
-  for (const keyword of VALIDATING) {
+  for (const keyword of VALIDATING_KEYWORDS) {
     const value = memberOf(node.json, keyword)
     const isForeign =
-      type !== undefined && TYPED.has(keyword) && !OF_TYPE.get(type)?.includes(keyword)
+      type !== undefined && TYPED.has(keyword) && !KEYWORDS_BY_TYPE.get(type)?.includes(keyword)
     if (value === undefined || keyword === 'type' || isForeign) continue
     // A combining keyword is normally expressed by the shape. It is also kept as a keyword if there
     // is `unevaluated…`, whose meaning depends on it.
@@ -114,11 +121,11 @@ function rulesOf(node: JsonNode, type: Json | undefined): Rules {
 
 /** Returns the subschemas of a keyword by name or index, if the keyword belongs to these rules. */
 export function inner({ node, keywords }: Rules, keyword: string): ReadonlyMap<string, JsonNode> {
-  return (keywords.has(keyword) ? node.inner.get(keyword) : undefined) ?? NONE
+  return (keywords.has(keyword) ? node.inner.get(keyword) : undefined) ?? NO_SUBSCHEMAS
 }
 
 /** Returns the subschema of a keyword that has only one, such as `additionalProperties`. */
-export function single(rules: Rules, keyword: string): JsonNode | undefined {
+export function subschemaAt(rules: Rules, keyword: string): JsonNode | undefined {
   return inner(rules, keyword).get('')
 }
 

@@ -2,7 +2,11 @@
  * The part of the compatibility check of JSON Schema that compares the keywords with plain values,
  * such as `minimum`, `enum` and `pattern`.
  */
-import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
+import {
+  compareDecimals,
+  type ComparableDecimal,
+  parseComparableDecimal,
+} from '../../base/text/decimal-order.ts'
 import { type Problem, problem } from '../comparison.ts'
 import { type Json, JsonNumber, printJson, sortedJson } from '../json-tree.ts'
 import type { StepBudget } from '../limits.ts'
@@ -55,7 +59,7 @@ function isLooser(
   const side = BOUND.exec(keyword)?.[1]?.toLowerCase()
   if (side === undefined && keyword !== 'multipleOf') return true
   const [a, b] = [own, other].map((each) =>
-    parseDecimal(each instanceof JsonNumber ? valueKey(each, budget) : ''),
+    parseComparableDecimal(each instanceof JsonNumber ? valueKey(each, budget) : ''),
   )
   if (a === undefined || b === undefined) return false
   return side === undefined
@@ -63,7 +67,7 @@ function isLooser(
     : compareDecimals(a, b) * (side === 'min' ? 1 : -1) <= 0
 }
 
-function divides(a: Decimal, b: Decimal, budget: StepBudget): boolean {
+function divides(a: ComparableDecimal, b: ComparableDecimal, budget: StepBudget): boolean {
   const shift = b.exponent - b.digits.length - (a.exponent - a.digits.length)
   // The digits have no trailing zeros, so a number with finer digits than the divisor is no
   // multiple of it.
@@ -76,7 +80,7 @@ function divides(a: Decimal, b: Decimal, budget: StepBudget): boolean {
 export function valueKey(value: Json | undefined, budget: StepBudget): string {
   if (value === undefined) return ''
   const key = printJson(sortedJson(value), (text) => {
-    const { sign = 0, digits = '', exponent = 0 } = parseDecimal(text) ?? {}
+    const { sign = 0, digits = '', exponent = 0 } = parseComparableDecimal(text) ?? {}
     let end = digits.length
     while (digits[end - 1] === '0') end--
     return `${sign < 0 ? '-' : ''}0.${digits.slice(0, end)}e${exponent}`

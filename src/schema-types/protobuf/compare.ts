@@ -1,11 +1,17 @@
-import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import {
+  cannotJudge,
+  type SchemaComparison,
+  inField,
+  type Problem,
+  problem,
+} from '../comparison.ts'
 import {
   type Definition,
   type Element,
-  type Field,
+  type ProtoField,
   isEdition,
   isMapEntry,
-  type Message,
+  type ProtoMessage,
   type ProtoFile,
   SCALARS,
   type Scope,
@@ -28,7 +34,7 @@ export interface LinkedFile {
 export function compareProtobuf(
   reader: LinkedFile,
   writer: LinkedFile,
-  comparison: Comparison,
+  comparison: SchemaComparison,
 ): Problem[] {
   const [own, written] = [reader.file.name, writer.file.name]
   if (own !== written)
@@ -49,7 +55,11 @@ export function compareProtobuf(
   )
 }
 
-function compareFiles(reader: ProtoFile, writer: ProtoFile, comparison: Comparison): Problem[] {
+function compareFiles(
+  reader: ProtoFile,
+  writer: ProtoFile,
+  comparison: SchemaComparison,
+): Problem[] {
   if (reader.syntax !== writer.syntax && [reader, writer].some(isEdition))
     return cannotJudge('the edition')
   return comparison.once(reader, writer, () => compareScopes(reader, writer))
@@ -75,7 +85,11 @@ function compareScopes(reader: Scope, writer: Scope): Problem[] {
   return features(reader) === features(writer) ? [] : cannotJudge('a feature of the edition')
 }
 
-function compareMessages(own: Definition, written: Definition, comparison: Comparison): Problem[] {
+function compareMessages(
+  own: Definition,
+  written: Definition,
+  comparison: SchemaComparison,
+): Problem[] {
   const [{ message: reader, file: ownFile }, { message: writer, file: writtenFile }] = [
     own,
     written,
@@ -89,7 +103,7 @@ function compareMessages(own: Definition, written: Definition, comparison: Compa
     comparison.spend(reader.fields.length + writer.fields.length)
     const [ours, theirs] = [byNumber(reader), byNumber(writer)]
     const oneofs = new Set(reader.oneofs.map(({ name }) => name))
-    const ofField = (field: Field): Problem[] => {
+    const ofField = (field: ProtoField): Problem[] => {
       const [a, b] = [ours.get(field.number), theirs.get(field.number)]
       const isGroup = [a, b].some((each) => each?.declares?.kind === 'group')
       if (isGroup && (a && signatureOf(a)) !== (b && signatureOf(b))) return cannotJudge('a group')
@@ -115,7 +129,7 @@ function compareMessages(own: Definition, written: Definition, comparison: Compa
  * Finds the reader's oneofs that join fields which the writer may set together. A oneof would keep
  * only one of those values.
  */
-function joinedFields(reader: Message, written: ReadonlyMap<number, Field>): Problem[] {
+function joinedFields(reader: ProtoMessage, written: ReadonlyMap<number, ProtoField>): Problem[] {
   return [...Map.groupBy(reader.fields, ({ oneof }) => oneof?.name)].flatMap(([name, fields]) => {
     const existing = fields.flatMap(({ number }) => written.get(number) ?? [])
     if (name === undefined || new Set(existing.map((field) => field.oneof ?? field)).size <= 1)
@@ -129,7 +143,11 @@ function joinedFields(reader: Message, written: ReadonlyMap<number, Field>): Pro
   })
 }
 
-function compareFields(reader: Field, writer: Field, comparison: Comparison): Problem[] {
+function compareFields(
+  reader: ProtoField,
+  writer: ProtoField,
+  comparison: SchemaComparison,
+): Problem[] {
   const kind = kindOf(reader)
   const [own, written] = [reader.type.definition, writer.type.definition]
   if (featuresOf(reader) !== featuresOf(writer)) return cannotJudge('a feature of the edition')
@@ -151,18 +169,18 @@ function compareFields(reader: Field, writer: Field, comparison: Comparison): Pr
  * Returns a key that is equal for field types that can read each other's values. An enum counts as
  * `int32`.
  */
-function kindOf(field: Field): string | undefined {
+function kindOf(field: ProtoField): string | undefined {
   const { name, definition } = field.type
   return definition?.kind === 'message'
     ? `:${typeName(field)}`
     : SCALARS.get(definition ? 'int32' : name)
 }
 
-function typeName({ type: { name, definition } }: Field): string {
+function typeName({ type: { name, definition } }: ProtoField): string {
   return isMapEntry(definition?.message) ? 'a map' : (definition?.localName ?? name)
 }
 
-function signatureOf(field: Field): string {
+function signatureOf(field: ProtoField): string {
   const inner = field.declares?.message.fields.map(signatureOf).sort().join()
   return `${field.number} ${field.label} ${typeName(field)} ${featuresOf(field)} {${inner}}`
 }
@@ -175,6 +193,6 @@ function featuresOf({ options }: Element): string {
     .join()
 }
 
-function byNumber({ fields }: Message): Map<number, Field> {
+function byNumber({ fields }: ProtoMessage): Map<number, ProtoField> {
   return new Map(fields.map((field) => [field.number, field]))
 }

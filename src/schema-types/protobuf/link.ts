@@ -1,9 +1,9 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { checkedName, checkLevel, StepBudget } from '../limits.ts'
+import { checkedName, checkNestingLevel, StepBudget } from '../limits.ts'
 import {
   type Definition,
   isMapEntry,
-  type Message,
+  type ProtoMessage,
   type ProtoFile,
   SCALARS,
   type Scope,
@@ -108,11 +108,11 @@ export class Linker {
     const names = checkedName(fullName).split('.').slice(1)
     // The limit on nesting applies to the package and to the messages separately, so a full name
     // may have twice as many parts.
-    checkLevel(names.length / 2)
+    checkNestingLevel(names.length / 2)
     return names.reduce((outer, name) => outer.inner(name), this.#root)
   }
 
-  #check(message: Message, { syntax }: ProtoFile): void {
+  #check(message: ProtoMessage, { syntax }: ProtoFile): void {
     const { fields, oneofs, reserved, reservedNames } = message
     const invalid = (text: string): InvalidInputError =>
       new InvalidInputError(`the message ${message.name} ${text}`)

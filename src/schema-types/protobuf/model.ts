@@ -51,7 +51,7 @@ export interface Definition {
   /** The name without the package. */
   readonly localName: string
   /** The message's declaration. Undefined for an enum, and for a message of a built-in import. */
-  readonly message?: Message | undefined
+  readonly message?: ProtoMessage | undefined
   readonly file?: ProtoFile | undefined
 }
 
@@ -61,7 +61,7 @@ export interface TypeUse {
   definition?: Definition
 }
 
-export interface Field extends Element {
+export interface ProtoField extends Element {
   readonly label: string | undefined
   readonly type: TypeUse
   readonly number: number
@@ -70,17 +70,17 @@ export interface Field extends Element {
    * The message that a map or group field declares implicitly. It is also listed among the nested
    * messages, where it takes a position in the message indexes.
    */
-  readonly declares?: { readonly kind: 'map' | 'group'; readonly message: Message } | undefined
+  readonly declares?: { readonly kind: 'map' | 'group'; readonly message: ProtoMessage } | undefined
 }
 
 export interface Scope extends Element {
-  readonly messages: Message[]
+  readonly messages: ProtoMessage[]
   readonly enums: Enum[]
-  readonly extends: { readonly type: TypeUse; readonly fields: Field[] }[]
+  readonly extends: { readonly type: TypeUse; readonly fields: ProtoField[] }[]
 }
 
-export interface Message extends Scope, Reservations {
-  readonly fields: Field[]
+export interface ProtoMessage extends Scope, Reservations {
+  readonly fields: ProtoField[]
   readonly oneofs: Element[]
   readonly extensionRanges: { readonly range: Range; readonly options: Option[] }[]
 }
@@ -106,7 +106,7 @@ export function isEdition({ syntax }: Pick<ProtoFile, 'syntax'>): boolean {
   return !syntax.startsWith('proto')
 }
 
-export function isMapEntry(message: Message | undefined): boolean {
+export function isMapEntry(message: ProtoMessage | undefined): boolean {
   return (
     message?.options.some(({ name, value }) => name === 'map_entry' && value === 'true') === true
   )

@@ -1,5 +1,5 @@
 /** Prints and normalizes the options of a `.proto` file, for its canonical text. */
-import { checkLevel } from '../limits.ts'
+import { checkNestingLevel } from '../limits.ts'
 import type { Option, OptionValue } from './model.ts'
 
 export function optionText({ name, value }: Option): string {
@@ -13,7 +13,7 @@ function valueText(value: OptionValue): string {
 }
 
 /** Splits an option name such as `(shop.rule).least` into its first part and the rest. */
-export function splitName(name: string): readonly [first: string, rest: string] {
+export function splitOptionName(name: string): readonly [first: string, rest: string] {
   const [, first = '', rest = ''] = /^([([].*?[)\]]|\w+)\.?(.*)$/.exec(name) ?? []
   return [first, rest]
 }
@@ -23,10 +23,10 @@ export function splitName(name: string): readonly [first: string, rest: string] 
  * members become lists, and names and map entries are sorted.
  */
 export function normalizedOptions(options: readonly Option[], level = 0): Option[] {
-  checkLevel(level)
+  checkNestingLevel(level)
   // The features of an edition keep their dotted names, because parsers expect those.
   const split = (name: string): readonly [string, string] =>
-    level === 0 && name.startsWith('features.') ? [name, ''] : splitName(name)
+    level === 0 && name.startsWith('features.') ? [name, ''] : splitOptionName(name)
   const byName = Map.groupBy(options, ({ name }) =>
     split(name)[0].replace(/^\((.*)\)$/, level === 0 ? '$&' : '[$1]'),
   )

@@ -4,8 +4,8 @@
  */
 import type protobuf from 'protobufjs'
 import type { Option, OptionValue } from './model.ts'
-import { membersIn, splitName } from './option-text.ts'
-import { integerOf, quoted, unquoted } from './tokens.ts'
+import { membersIn, splitOptionName } from './option-text.ts'
+import { parseIntegerLiteral, stringLiteralOf, parseStringLiteral } from './tokens.ts'
 
 /** A message as a plain object, as `toObject` and `fromObject` of protobufjs use it. */
 export type PlainMessage = Record<string, unknown>
@@ -53,7 +53,7 @@ function membersOf(type: protobuf.Type, plain: PlainMessage, open = '[', close =
 }
 
 function literalOf(type: string, value: unknown): string {
-  if (type === 'string' || type === 'bytes') return quoted(value as Buffer | string)
+  if (type === 'string' || type === 'bytes') return stringLiteralOf(value as Buffer | string)
   return [...NOT_FINITE].find(([, number]) => Object.is(number, value))?.[0] ?? String(value)
 }
 
@@ -71,7 +71,7 @@ export function writeOptions(
   into: PlainMessage = newPlain(),
 ): PlainMessage {
   for (const option of options) {
-    const [first, rest] = splitName(option.name)
+    const [first, rest] = splitOptionName(option.name)
     const field = fieldOf(type, first, scope)
     if (field === undefined) continue
     const inner = messageOf(field)
@@ -112,9 +112,9 @@ function scalarOf(
   const literal = typeof value === 'string' ? value : '""'
   if (type === 'bool') return /^"?(t|1)/i.test(literal)
   if (literal.startsWith('"'))
-    return type === 'bytes' ? unquoted(literal) : String(unquoted(literal))
+    return type === 'bytes' ? parseStringLiteral(literal) : String(parseStringLiteral(literal))
   if (type === 'float' || type === 'double') return NOT_FINITE.get(literal) ?? parseFloat(literal)
-  const integer = integerOf(literal)
+  const integer = parseIntegerLiteral(literal)
   return integer === undefined ? literal : type.endsWith('64') ? String(integer) : Number(integer)
 }
 

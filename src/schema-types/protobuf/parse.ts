@@ -1,13 +1,13 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { checkLevel, StepBudget } from '../limits.ts'
+import { checkNestingLevel, StepBudget } from '../limits.ts'
 import {
   type Element,
   entryName,
   type Enum,
-  type Field,
+  type ProtoField,
   MAX_ENUM_NUMBER,
   MAX_FIELD_NUMBER,
-  type Message,
+  type ProtoMessage,
   type Method,
   type Option,
   type OptionValue,
@@ -16,7 +16,7 @@ import {
   type Reservations,
   type Scope,
 } from './model.ts'
-import { quoted, Tokens } from './tokens.ts'
+import { stringLiteralOf, Tokens } from './tokens.ts'
 
 const LITERAL = /^(?:[a-z_]\w*|0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?f?)$/i
 
@@ -82,7 +82,7 @@ class ProtoParser extends Tokens {
   }
 
   #block(element: Pick<Element, 'options'>, statement: () => unknown): void {
-    checkLevel(++this.#level)
+    checkNestingLevel(++this.#level)
     for (this.expect('{'); !this.take('}');) if (!this.#common(element)) statement()
     this.#level--
   }
@@ -91,14 +91,14 @@ class ProtoParser extends Tokens {
     if (this.take('message')) scope.messages.push(this.#message(this.name()))
     else if (this.take('enum')) scope.enums.push(this.#enum())
     else if (this.take('extend')) {
-      const extend = { type: { name: this.dottedName() }, fields: new Array<Field>() }
+      const extend = { type: { name: this.dottedName() }, fields: new Array<ProtoField>() }
       this.#block({ options: [] }, () => extend.fields.push(this.#field(scope)))
       scope.extends.push(extend)
     } else return false
     return true
   }
 
-  #message(name: string): Message {
+  #message(name: string): ProtoMessage {
     const message = newMessage(name)
     this.#block(message, () => {
       if (this.take('reserved')) this.#reserved(message, 1, MAX_FIELD_NUMBER)
@@ -118,7 +118,7 @@ class ProtoParser extends Tokens {
     return message
   }
 
-  #field(scope: Scope, oneof?: Element): Field {
+  #field(scope: Scope, oneof?: Element): ProtoField {
     const label = oneof === undefined ? this.take('optional', 'required', 'repeated') : undefined
     const type = this.dottedName()
     const isMap = type === 'map' && !label && !oneof && this.take('<') !== undefined
@@ -145,7 +145,7 @@ class ProtoParser extends Tokens {
     }
     this.expect(';')
     if (!isMap) return field
-    const message: Message = {
+    const message: ProtoMessage = {
       ...newMessage(entryName(name)),
       options: [{ name: 'map_entry', value: 'true' }],
       fields: pair.map((each, i) => ({
@@ -245,8 +245,8 @@ class ProtoParser extends Tokens {
   }
 
   #value(level: number): OptionValue {
-    checkLevel(level)
-    if (this.isString) return quoted(this.string())
+    checkNestingLevel(level)
+    if (this.isString) return stringLiteralOf(this.string())
     if (this.take('[')) {
       const items = this.current === ']' ? [] : this.#list(() => this.#value(level + 1))
       this.expect(']')
@@ -266,7 +266,7 @@ class ProtoParser extends Tokens {
   }
 }
 
-function newMessage(name: string): Message {
+function newMessage(name: string): ProtoMessage {
   return {
     name,
     options: [],

@@ -2,12 +2,12 @@ import {
   type Element,
   entryName,
   type Enum,
-  type Field,
+  type ProtoField,
   isEdition,
   isMapEntry,
   MAX_ENUM_NUMBER,
   MAX_FIELD_NUMBER,
-  type Message,
+  type ProtoMessage,
   type Method,
   type Option,
   type ProtoFile,
@@ -17,7 +17,7 @@ import {
   type TypeUse,
 } from './model.ts'
 import { normalizedOptions, optionText } from './option-text.ts'
-import { quoted } from './tokens.ts'
+import { stringLiteralOf } from './tokens.ts'
 
 /**
  * Prints a `.proto` file without comments, in the layout of Confluent's registry. Each message
@@ -62,7 +62,7 @@ class ProtoPrinter {
     this.#line(`${isEdition(file) ? 'edition' : 'syntax'} = "${file.syntax}";`)
     if (file.name !== '') this.#line(`package ${file.name};`)
     this.#section(this.#sorted(file.imports, 'path'), ({ path, modifier }) =>
-      this.#line(`import ${modifier ? `${modifier} ` : ''}${quoted(path)};`),
+      this.#line(`import ${modifier ? `${modifier} ` : ''}${stringLiteralOf(path)};`),
     )
     this.#options(file)
     this.#members(file, [], [])
@@ -75,7 +75,7 @@ class ProtoPrinter {
     return `${this.#lines.join('\n')}\n`
   }
 
-  #message(message: Message, head = `message ${message.name}`): void {
+  #message(message: ProtoMessage, head = `message ${message.name}`): void {
     this.#block(head, () => {
       this.#reserved(message, MAX_FIELD_NUMBER)
       this.#options(message)
@@ -86,18 +86,18 @@ class ProtoPrinter {
     })
   }
 
-  #members(scope: Scope, fields: readonly Field[], oneofs: readonly Element[]): void {
+  #members(scope: Scope, fields: readonly ProtoField[], oneofs: readonly Element[]): void {
     const own = new Set(scope.messages)
-    const shown = fields.map((field) => (this.#normalize ? asMap(field, own) : field))
+    const printedFields = fields.map((field) => (this.#normalize ? asMap(field, own) : field))
     const declared = new Set(
-      [...shown, ...scope.extends.flatMap((each) => each.fields)].map(
+      [...printedFields, ...scope.extends.flatMap((each) => each.fields)].map(
         ({ declares }) => declares?.message,
       ),
     )
     const waiting = scope.messages.toReversed()
     // The implicit message of a map or a group takes a position too, so the messages before that
     // position must be printed before its field.
-    const messagesBefore = (next?: readonly Field[]): void => {
+    const messagesBefore = (next?: readonly ProtoField[]): void => {
       if (this.#isIdentity && next !== undefined) return
       for (let count = next?.filter(({ declares }) => declares).length ?? Infinity; count > 0;) {
         const message = waiting.pop()
@@ -106,15 +106,15 @@ class ProtoPrinter {
         else this.#message(message)
       }
     }
-    const block = (head: string, members: readonly Field[], options: Option[] = []): void => {
+    const block = (head: string, members: readonly ProtoField[], options: Option[] = []): void => {
       messagesBefore(members)
       this.#block(head, () => {
         this.#options({ options })
         this.#section(members, (field) => this.#field(field))
       })
     }
-    const byOneof = new Map([undefined, ...oneofs].map((oneof) => [oneof, new Array<Field>()]))
-    for (const field of shown) byOneof.get(field.oneof)?.push(field)
+    const byOneof = new Map([undefined, ...oneofs].map((oneof) => [oneof, new Array<ProtoField>()]))
+    for (const field of printedFields) byOneof.get(field.oneof)?.push(field)
     this.#section(byOneof.get(undefined) ?? [], (field) => {
       messagesBefore([field])
       this.#field(field)
@@ -128,7 +128,7 @@ class ProtoPrinter {
     for (const each of scope.enums) this.#enum(each)
   }
 
-  #field({ name, label, type, number, options, declares }: Field): void {
+  #field({ name, label, type, number, options, declares }: ProtoField): void {
     const [head, tail] = [label ? `${label} ` : '', `= ${number}${this.#inline(options)}`]
     if (declares === undefined) return this.#line(`${head}${this.#type(type)} ${name} ${tail};`)
     const { kind, message } = declares
@@ -164,7 +164,7 @@ class ProtoPrinter {
   #reserved({ reserved, reservedNames }: Reservations, max: number): void {
     const ranges = this.#sorted(reserved, 0).map((range) => rangeText(range, max))
     const names = reservedNames.map((name) =>
-      isEdition(this.#file) && /^[a-z_]\w*$/i.test(name) ? name : quoted(name),
+      isEdition(this.#file) && /^[a-z_]\w*$/i.test(name) ? name : stringLiteralOf(name),
     )
     if (this.#normalize) names.sort()
     for (const list of [ranges, names])
@@ -224,7 +224,7 @@ class ProtoPrinter {
  * Rewrites a repeated field of an explicit entry message as a map, if protoc would generate the
  * same entry message from that map.
  */
-function asMap(field: Field, nested: Set<Message>): Field {
+function asMap(field: ProtoField, nested: Set<ProtoMessage>): ProtoField {
   const message = field.type.definition?.message
   const isMap =
     field.label === 'repeated' && message?.name === entryName(field.name) && isMapEntry(message)

@@ -2,16 +2,16 @@ import type protobuf from 'protobufjs'
 import {
   type Element,
   type Enum,
-  type Field,
+  type ProtoField,
   jsonName,
   MAX_FIELD_NUMBER,
-  type Message,
+  type ProtoMessage,
   type ProtoFile,
   type Range,
   type Scope,
 } from './model.ts'
 import { type PlainMessage, readOptions } from './options.ts'
-import { quoted } from './tokens.ts'
+import { stringLiteralOf } from './tokens.ts'
 
 type Lists =
   | 'messageType'
@@ -74,19 +74,23 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
       ? readOptions(root.lookupType(`.google.protobuf.${kind}Options`), options)
       : [],
   })
-  const field = (given: Descriptor, nested: Map<string, Message>, oneof?: Element): Field => {
+  const field = (
+    given: Descriptor,
+    nested: Map<string, ProtoMessage>,
+    oneof?: Element,
+  ): ProtoField => {
     const { name, options } = element(given, 'Field')
     const { number = 0, typeName = '', defaultValue } = given
     const [label = '', type = ''] = [given.label ?? '_OPTIONAL', given.type].map((each) =>
       String(each).split('_')[1]?.toLowerCase(),
     )
     if (given.jsonName !== undefined && given.jsonName !== jsonName(name))
-      options.unshift({ name: 'json_name', value: quoted(given.jsonName) })
+      options.unshift({ name: 'json_name', value: stringLiteralOf(given.jsonName) })
     // The default of a `bytes` field is escaped already.
     if (defaultValue !== undefined) {
       const value =
         type === 'string'
-          ? quoted(defaultValue)
+          ? stringLiteralOf(defaultValue)
           : type === 'bytes'
             ? `"${defaultValue}"`
             : defaultValue
@@ -118,7 +122,10 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
     reserved: (given.reservedRange ?? []).map(({ start = 0, end = 0 }) => [start, end]),
     reservedNames: [...(given.reservedName ?? [])],
   })
-  const scope = (given: Descriptor, kind: string): Scope & Pick<Message, 'fields' | 'oneofs'> => {
+  const scope = (
+    given: Descriptor,
+    kind: string,
+  ): Scope & Pick<ProtoMessage, 'fields' | 'oneofs'> => {
     const messages = (given.messageType ?? given.nestedType ?? []).map(message)
     const nested = new Map(messages.map((each) => [each.name, each]))
     const oneofs = (given.oneofDecl ?? []).map((each) => element(each, 'Oneof'))
@@ -138,7 +145,7 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
       })),
     }
   }
-  const message = (given: Descriptor): Message => ({
+  const message = (given: Descriptor): ProtoMessage => ({
     ...scope(given, 'Message'),
     reserved: (given.reservedRange ?? []).map(rangeOf),
     reservedNames: [...(given.reservedName ?? [])],

@@ -61,7 +61,7 @@ export async function protobufSchema(
     text: (normalize) => printProto(model.file, normalize),
     identity: (normalize) => protoIdentity(model.file, normalize),
     serialized: () =>
-      byLibrary('it cannot be made a descriptor', async () => {
+      withInputErrors('it cannot be made a descriptor', async () => {
         const root = await optionsRoot({ ...schema, text: printProto(model.file) }, referenced)
         // Missing imports are left out, because a client cannot load a descriptor without all of
         // its imports.
@@ -79,7 +79,7 @@ export async function protobufSchema(
  * imports that define custom options, and the second can then decode those options.
  */
 function textOfDescriptor(schema: Schema, referenced: Schema['references']): Promise<string> {
-  return byLibrary('it is neither a .proto text nor a descriptor in base64', async () => {
+  return withInputErrors('it is neither a .proto text nor a descriptor in base64', async () => {
     const [bytes, plain] = [Buffer.from(schema.text, 'base64'), await builtInRoot(DESCRIPTOR)]
     const text = printProto(readDescriptor(bytes, plain))
     if (!text.trimEnd().includes('\n')) throw new InvalidInputError('it declares nothing')
@@ -126,7 +126,7 @@ function definitionsIn(namespace: protobuf.Namespace, outer = ''): Definition[] 
  * Runs work with protobufjs, and converts the plain errors that it throws for bad input to
  * InvalidInputError.
  */
-async function byLibrary(failure: string, work: () => Promise<string>): Promise<string> {
+async function withInputErrors(failure: string, work: () => Promise<string>): Promise<string> {
   try {
     return await work()
   } catch (cause) {

@@ -72,7 +72,7 @@ export class Tokens {
   }
 
   integer(min: number, max: number): number {
-    const value = Number(integerOf((this.take('-') ?? '') + this.current))
+    const value = Number(parseIntegerLiteral((this.take('-') ?? '') + this.current))
     if (!(value >= min && value <= max)) throw this.unexpected(`a number from ${min} to ${max}`)
     this.next()
     return value
@@ -85,7 +85,7 @@ export class Tokens {
   /** Consumes a string. Adjacent literals are joined into one. */
   string(): Buffer {
     const parts: Buffer[] = []
-    while (this.isString) parts.push(unquoted(this.next()))
+    while (this.isString) parts.push(parseStringLiteral(this.next()))
     if (parts.length === 0) throw this.unexpected('a string')
     return Buffer.concat(parts)
   }
@@ -98,14 +98,14 @@ export class Tokens {
 }
 
 /** Parses a decimal, octal or hexadecimal literal. Returns undefined for any other text. */
-export function integerOf(literal: string): bigint | undefined {
+export function parseIntegerLiteral(literal: string): bigint | undefined {
   const [, sign, digits] = /^(-?)(0x[\da-f]{1,16}|0[0-7]{0,22}|[1-9]\d{0,19})$/i.exec(literal) ?? []
   if (digits === undefined) return undefined
   return BigInt(digits.replace(/^0(?=\d)/, '0o')) * (sign ? -1n : 1n)
 }
 
 /** Returns the bytes of a string literal, which is given with its quotes and escapes. */
-export function unquoted(literal: string): Buffer {
+export function parseStringLiteral(literal: string): Buffer {
   const bytesOf = (text: string): string => Buffer.from(text).toString('latin1')
   const bytes = bytesOf(literal.slice(1, -1)).replace(ESCAPE, (escape) => {
     const letter = escape.charAt(1)
@@ -118,7 +118,7 @@ export function unquoted(literal: string): Buffer {
   return Buffer.from(bytes, 'latin1')
 }
 
-export function quoted(value: Buffer | string): string {
+export function stringLiteralOf(value: Buffer | string): string {
   const isText = typeof value === 'string' || isUtf8(value)
   const text = isText ? String(value) : value.toString('latin1')
   const escaped = text.replace(isText ? /["\\]|[^ -\uffff]/g : /["\\]|[^ -~]/g, (character) => {

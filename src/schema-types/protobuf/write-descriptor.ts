@@ -2,17 +2,17 @@ import type protobuf from 'protobufjs'
 import {
   type Element,
   type Enum,
-  type Field,
+  type ProtoField,
   isEdition,
   jsonName,
-  type Message,
+  type ProtoMessage,
   type ProtoFile,
   type Range,
   type Scope,
 } from './model.ts'
 import { writeOptions } from './options.ts'
 import type { Descriptor } from './read-descriptor.ts'
-import { integerOf, unquoted } from './tokens.ts'
+import { parseIntegerLiteral, parseStringLiteral } from './tokens.ts'
 
 /**
  * Encodes a `.proto` file as the `FileDescriptorProto` that protoc would make of it. Its type names
@@ -27,8 +27,9 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
     const plain = writeOptions(root.lookupType(`.google.protobuf.${kind}Options`), options, scope)
     return { name, options: Object.keys(plain).length > 0 ? plain : undefined }
   }
-  const isOptional = ({ label }: Field): boolean => file.syntax === 'proto3' && label === 'optional'
-  const field = (given: Field, scope: string): Descriptor => {
+  const isOptional = ({ label }: ProtoField): boolean =>
+    file.syntax === 'proto3' && label === 'optional'
+  const field = (given: ProtoField, scope: string): Descriptor => {
     const { name, number, label = 'optional', type, declares } = given
     const kind = declares?.kind === 'group' ? 'group' : (type.definition?.kind ?? type.name)
     return {
@@ -61,7 +62,7 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
       fields.map((each) => ({ ...field(each, scope), extendee: type.definition?.fullName })),
     ),
   })
-  const message = (given: Message, scope: string): Descriptor => {
+  const message = (given: ProtoMessage, scope: string): Descriptor => {
     // Each optional field of proto3 has a synthetic oneof of its own, and these come after the
     // declared ones.
     const optional = given.fields.filter(isOptional)
@@ -122,11 +123,11 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
  * Returns the value of `default` or `json_name`. They are written like options, but a descriptor
  * has them as text fields.
  */
-function textOf({ options }: Field, option: string, keepsEscapes = false): string | undefined {
+function textOf({ options }: ProtoField, option: string, keepsEscapes = false): string | undefined {
   const value = options.find(({ name }) => name === option)?.value
   if (typeof value !== 'string') return undefined
-  if (!value.startsWith('"')) return String(integerOf(value) ?? value)
-  return keepsEscapes ? value.slice(1, -1) : String(unquoted(value))
+  if (!value.startsWith('"')) return String(parseIntegerLiteral(value) ?? value)
+  return keepsEscapes ? value.slice(1, -1) : String(parseStringLiteral(value))
 }
 
 function rangeOf([start, last]: Range): Descriptor {

@@ -12,12 +12,12 @@ import {
 } from '../../internal-topics/metadata/access-control-list.ts'
 import { RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import type { AccessControlEntryRecord as Acl } from '../../protocol/messages/access-control-entry-record.ts'
-import type { Source } from './source.ts'
+import type { AdoptionSource } from './source.ts'
 
 interface Topic {
   readonly topic: string
   readonly existed: boolean
-  readonly sources: readonly Source[]
+  readonly sources: readonly AdoptionSource[]
 }
 
 /**
@@ -42,7 +42,7 @@ export function aclsToAdopt(
   const isOneList = others.every(
     (list) => list.length === ids.size && list.every(({ id }) => ids.has(id)),
   )
-  const acls = present === undefined && isOneList ? first : narrowed(topics, present ?? [])
+  const acls = present === undefined && isOneList ? first : narrowToTopics(topics, present ?? [])
   const ranged = acls.find(({ host }) => host.includes('/'))
   if (ranged === undefined || level >= RECORD_LEVELS.aclRanges) return acls
   throw new InvalidArgumentError(
@@ -54,12 +54,12 @@ export function aclsToAdopt(
 /**
  * Rewrites the ACLs that match each topic as literal ACLs of that topic, except those in `present`.
  */
-function narrowed(topics: readonly Topic[], present: readonly Acl[]): Acl[] {
+function narrowToTopics(topics: readonly Topic[], present: readonly Acl[]): Acl[] {
   const known = new Set(present.map(keyOf))
   const added = new Map<string, Acl>()
   for (const { topic, existed, sources } of topics) {
     for (const acl of listsOf(sources).flat()) {
-      if (!isAbout(acl, topic) || (existed && acl.permissionType !== DENY)) continue
+      if (!matchesTopic(acl, topic) || (existed && acl.permissionType !== DENY)) continue
       const own = { ...acl, id: randomUuid(), patternType: PATTERNS.literal, resourceName: topic }
       if (!known.has(keyOf(acl)) && !known.has(keyOf(own))) added.set(keyOf(own), own)
     }
@@ -68,11 +68,11 @@ function narrowed(topics: readonly Topic[], present: readonly Acl[]): Acl[] {
 }
 
 /** Returns the ACL list of each distinct source log directory. */
-function listsOf(sources: readonly Source[]): (readonly Acl[])[] {
+function listsOf(sources: readonly AdoptionSource[]): (readonly Acl[])[] {
   return [...new Set(sources.map(({ from }) => from.acls))]
 }
 
-function isAbout({ resourceType, patternType, resourceName }: Acl, topic: string): boolean {
+function matchesTopic({ resourceType, patternType, resourceName }: Acl, topic: string): boolean {
   if (resourceType !== RESOURCES.topic) return false
   if (patternType === PATTERNS.prefixed) return topic.startsWith(resourceName)
   return resourceName === topic || resourceName === WILDCARD

@@ -12,10 +12,10 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { rightFolderName } from '../../internal-topics/folder-name.ts'
+import { correctedDirName } from '../../internal-topics/folder-name.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
 import {
@@ -23,9 +23,9 @@ import {
   type ConfigProperties,
   diskFileSystem,
   type FileSystem,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   isOfBrokerGroup,
-  lockDataRoot,
+  lockLogDir,
   type Log,
   LOG_SUFFIX,
   logFileName,
@@ -33,9 +33,9 @@ import {
   makeDurableDirectory,
   NewPartitions,
   originOf,
-  Readers,
-  partitionFolderName,
-  readRootCheckpoint,
+  SourceReaders,
+  partitionDirName,
+  readLogDirCheckpoint,
   removeTree,
   replaceFile,
   tryRemoveTree,
@@ -43,25 +43,30 @@ import {
 } from '../../storage/index.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { type ArrivingTopic, registrationOf } from '../metadata/registration.ts'
-import { planConfigs, type PlannedConfigs } from './configs.ts'
+import { planAdoptedConfigs, type PlannedConfigs } from './configs.ts'
 import { renewOffsets } from './offsets.ts'
-import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
+import {
+  CHECKPOINTS,
+  type AdoptionSource,
+  type AdoptionSourceOptions,
+  adoptionSourcesOf,
+} from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
+import { createRegisteredPartitions } from '../../internal-topics/placement/keep-registered.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
-import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../../internal-topics/placement/destination-configs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { StoredAccess } from '../security/access.ts'
 import { aclNotes, aclsToAdopt } from './acls.ts'
 import { copyFiles } from './copy-partition.ts'
-import { beginAgain, formerStagingOf } from './unfinished.ts'
+import { rollBackKilledAdoption, legacyStagingDirOf } from './unfinished.ts'
 import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { plannedLevel, sourceLevel, wantedNode } from './node.ts'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 
 export interface AdoptOptions {
   /** Configs for all adopted topics. They override the configs that the topics had. */
@@ -131,7 +136,7 @@ export interface AdoptedTopic {
    * The retention limits that were turned off, with their previous values. Null stands for the
    * brokers' default.
    */
-  readonly retention: FormerRetention
+  readonly retention: PreviousRetention
   /** Whether the topic's original configs are unknown. */
   readonly hadUnknownConfig: boolean
 }
@@ -154,7 +159,7 @@ export interface Adoption {
 }
 
 interface PlannedTopic extends AdoptedTopic, PlannedConfigs {
-  readonly sources: readonly Source[]
+  readonly sources: readonly AdoptionSource[]
   /**
    * The number of partitions that a new topic had in its source cluster, or 0 if that is unknown.
    */
@@ -181,34 +186,34 @@ interface PlannedTopic extends AdoptedTopic, PlannedConfigs {
 export function* adoptInSteps(
   fs: FileSystem,
   dirs: readonly string[],
-  root: string,
-  options: AdoptOptions & Pick<SourceOptions, 'clusters' | 'logStarts'>,
+  logDir: string,
+  options: AdoptOptions & Pick<AdoptionSourceOptions, 'clusters' | 'logStarts'>,
 ): Steps<Adoption> {
   const { link = false } = options
   const given = wantedNode(options)
-  const named = sourcesOf(fs, dirs, options)
+  const named = adoptionSourcesOf(fs, dirs, options)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
-  beginAgain(root, new Set(named.map(({ name }) => name)))
-  ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
-  const wanted = { ...given, level: given.level ?? sourceLevel(root, named) }
-  const level = plannedLevel(root, wanted)
-  const { image, state } = readMetadata(root, diskFileSystem) ?? {}
-  for (const source of named) ensureOwnTopic(source, root, image)
-  const planned = planTopics(root, named, image, options)
-  ensureRoom(root, image !== undefined, named)
-  for (const topic of planned) ensureOwnRecordsStay(root, topic, image)
+  rollBackKilledAdoption(logDir, new Set(named.map(({ name }) => name)))
+  ensureWholeNode(logDir, new NodeLayout([logDir], { fs: diskFileSystem }), false)
+  const wanted = { ...given, level: given.level ?? sourceLevel(logDir, named) }
+  const level = plannedLevel(logDir, wanted)
+  const { image, state } = readMetadata(logDir, diskFileSystem) ?? {}
+  for (const source of named) ensureTopicIdMatchesName(source, logDir, image)
+  const planned = planTopics(logDir, named, image, options)
+  ensureDestinationIsFree(logDir, image !== undefined, named)
+  for (const topic of planned) ensureExistingRecordsStay(logDir, topic, image)
   const keyed = new Set(planned.filter(({ needsKeys }) => needsKeys).map(({ topic }) => topic))
   const configs = new Map(planned.map((each) => [each.topic, each.config]))
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
-  const { tried, permit } = tryLogs(named, root, { configOf, keyed, acceptLoss, onRefused })
-  const isWhole = ({ name }: Source): boolean => tried.has(name)
-  const sources = named.filter(isWhole)
+  const { tried, permit } = tryLogs(named, logDir, { configOf, keyed, acceptLoss, onRefused })
+  const passedTrial = ({ name }: AdoptionSource): boolean => tried.has(name)
+  const sources = named.filter(passedTrial)
   const topics = planned
-    .map((topic) => ({ ...topic, sources: topic.sources.filter(isWhole) }))
+    .map((topic) => ({ ...topic, sources: topic.sources.filter(passedTrial) }))
     .filter((topic) => topic.sources.length > 0)
-  if (sources.length === 0) return { root, topics: [], partitions: [] }
+  if (sources.length === 0) return { root: logDir, topics: [], partitions: [] }
   const present = state && [...state.accessControl.values()]
   const acls = aclsToAdopt(topics, present, level)
   options.onPlanned?.({
@@ -216,19 +221,19 @@ export function* adoptInSteps(
     aclCount: acls.length + (present?.length ?? 0),
   })
   yield
-  const namesBefore = existsSync(root) ? new Set(readdirSync(root)) : undefined
-  const places = sources.map(({ name }) => join(root, name))
+  const namesBefore = existsSync(logDir) ? new Set(readdirSync(logDir)) : undefined
+  const places = sources.map(({ name }) => join(logDir, name))
   const copies = new NewPartitions(diskFileSystem, places, { isAdoption: true })
   let restoreCheckpoints = (): void => undefined
   let isPlaced = false
   let logs: LogManager | undefined
   let store: KraftMetadataStore | undefined
   try {
-    makeDurableDirectory(diskFileSystem, root)
+    makeDurableDirectory(diskFileSystem, logDir)
     // Restrict who may read a new log directory, because its metadata log will hold the configs and
     // the ACLs of the sources.
-    if (namesBefore === undefined) new Readers(sources, root).limitDirectory(root)
-    const staged = yield* stage(copies, root, topics, link)
+    if (namesBefore === undefined) new SourceReaders(sources, logDir).limitDirectory(logDir)
+    const staged = yield* stage(copies, logDir, topics, link)
     const damage: CopiedDamage[] = []
     // Linked segments are not checked, because the point of linking is not to read them.
     for (const source of link ? [] : sources) {
@@ -237,26 +242,26 @@ export function* adoptInSteps(
       if (found !== undefined) damage.push(found)
     }
     if (!acceptLoss) ensureNoDamage(damage)
-    logs = LogManager.open(root, {
+    logs = LogManager.open(logDir, {
       permit,
       alwaysRebuilds: true,
       isSynced: true,
       configOf,
       onLocked: () => {
-        ensureRoom(root, image !== undefined, sources)
-        restoreCheckpoints = keepCheckpoints(root)
+        ensureDestinationIsFree(logDir, image !== undefined, sources)
+        restoreCheckpoints = saveCheckpoints(logDir)
         // Recovery may cut a copy, as it did in the trial, so the journal must allow those sizes.
         for (const [name, { segments }] of tried)
           for (const { baseOffset, size } of segments)
-            copies.allow(name, logFileName(baseOffset), size)
+            copies.allowSize(name, logFileName(baseOffset), size)
         isPlaced = true
         copies.place()
-        mergeCheckpoints(root, sources)
+        mergeCheckpoints(logDir, sources)
         // Copies of logs that were not closed cleanly need recovery, and the one marker covers all
         // logs of the log directory.
         if (sources.some(({ from }) => !from.wasClosed)) {
-          diskFileSystem.remove(join(root, CLEAN_SHUTDOWN_NAME))
-          diskFileSystem.syncDirectory(root)
+          diskFileSystem.remove(join(logDir, CLEAN_SHUTDOWN_NAME))
+          diskFileSystem.syncDirectory(logDir)
         }
       },
     })
@@ -268,10 +273,10 @@ export function* adoptInSteps(
       if (log !== undefined)
         yield* renewOffsets(log, now, level, (bytes) => allowAppend(copies, log, bytes))
     }
-    store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
+    store = KraftMetadataStore.open(logDir, { ...wanted, keepsListeners: true })
     store.apply([
       ...acls.map((entry) => ({ kind: 'add-acl' as const, entry })),
-      ...registrationOf(topics.map(arriving), logs, store.image),
+      ...registrationOf(topics.map(toArrivingTopic), logs, store.image),
     ])
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, originOf(fs, dir).displayPath ?? dir, logs),
@@ -279,16 +284,16 @@ export function* adoptInSteps(
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
-    const refused = new Set(named.filter((each) => !isWhole(each)).map(({ name }) => name))
-    keepRegistered(diskFileSystem, resolve(root), [...tried.keys()], refused)
+    const refused = new Set(named.filter((each) => !passedTrial(each)).map(({ name }) => name))
+    createRegisteredPartitions(diskFileSystem, resolve(logDir), [...tried.keys()], refused)
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
-      ...damage.map((each) => damageNote(each, root)),
+      ...damage.map((each) => damageNote(each, logDir)),
       ...aclNotes(acls),
       ...guessedCountNotes(topics, store.image),
     ]
-    const adoption = { root, node, topics: topics.map(summaryOf), partitions }
+    const adoption = { root: logDir, node, topics: topics.map(summaryOf), partitions }
     options.beforeFinish?.(adoption)
     copies.finish()
     copies.close()
@@ -301,10 +306,12 @@ export function* adoptInSteps(
     restoreCheckpoints()
     // If another process has taken the directory meanwhile, its files must stay.
     if (image === undefined && !(error instanceof PartitionLockedError))
-      removeNew(root, namesBefore)
+      removeNew(logDir, namesBefore)
     else if (isPlaced)
       // The caller is to see the first failure, also if this cleanup fails.
-      bestEffort(() => keepRegistered(diskFileSystem, resolve(root), [...tried.keys()]))
+      bestEffort(() =>
+        createRegisteredPartitions(diskFileSystem, resolve(logDir), [...tried.keys()]),
+      )
     throw error
   }
 }
@@ -315,18 +322,18 @@ export function* adoptInSteps(
  */
 function* stage(
   copies: NewPartitions,
-  root: string,
+  logDir: string,
   topics: readonly PlannedTopic[],
   link: boolean,
 ): Steps<ReadonlyMap<string, string>> {
-  const isOfGroup = isOfBrokerGroup(diskFileSystem, root)
+  const belongsToBrokerGroup = isOfBrokerGroup(diskFileSystem, logDir)
   const staged = new Map<string, string>()
-  const lock = lockDataRoot(diskFileSystem, root, {})
+  const lock = lockLogDir(diskFileSystem, logDir, {})
   try {
     for (const { topicId, sources } of topics)
       for (const source of sources) {
-        removeTree(diskFileSystem, formerStagingOf(root, source.name))
-        const [dir = ''] = copies.begin([join(root, source.name)], [source], isOfGroup)
+        removeTree(diskFileSystem, legacyStagingDirOf(logDir, source.name))
+        const [dir = ''] = copies.begin([join(logDir, source.name)], [source], belongsToBrokerGroup)
         yield* copyFiles(source.fs, source.dir, dir, { topicId, link })
         staged.set(source.name, dir)
       }
@@ -342,9 +349,9 @@ function* stage(
  */
 function allowAppend(copies: NewPartitions, log: Log, bytes: number): void {
   const { baseOffset = 0n, size = 0 } = log.segments.at(-1) ?? {}
-  copies.allow(log.dir, logFileName(baseOffset), size + bytes)
-  copies.allow(log.dir, logFileName(log.logEndOffset), bytes)
-  copies.writeList()
+  copies.allowSize(log.dir, logFileName(baseOffset), size + bytes)
+  copies.allowSize(log.dir, logFileName(log.logEndOffset), bytes)
+  copies.writeJournal()
 }
 
 /**
@@ -370,10 +377,10 @@ function guessedCountNotes(topics: readonly PlannedTopic[], image: MetadataImage
  * @param namesBefore the directory's entries before the adoption; undefined if the directory itself
  * is new
  */
-function removeNew(root: string, namesBefore: ReadonlySet<string> | undefined): void {
-  if (namesBefore === undefined) return tryRemoveTree(diskFileSystem, root)
-  for (const name of readdirSync(root)) {
-    if (!namesBefore.has(name)) tryRemoveTree(diskFileSystem, join(root, name))
+function removeNew(logDir: string, namesBefore: ReadonlySet<string> | undefined): void {
+  if (namesBefore === undefined) return tryRemoveTree(diskFileSystem, logDir)
+  for (const name of readdirSync(logDir)) {
+    if (!namesBefore.has(name)) tryRemoveTree(diskFileSystem, join(logDir, name))
   }
 }
 
@@ -382,21 +389,21 @@ function removeNew(root: string, namesBefore: ReadonlySet<string> | undefined): 
  * has.
  * @throws InvalidArgumentError if it does, because the records would get into the wrong topic
  */
-function ensureOwnTopic(
-  { dir, topic, topicId, from }: Source,
-  root: string,
+function ensureTopicIdMatchesName(
+  { dir, topic, topicId, from }: AdoptionSource,
+  logDir: string,
   image: MetadataImage | undefined,
 ): void {
   const images = [image, from.image].filter((each) => each !== undefined)
   for (const { topics: byName, topicsById: byId } of images) {
-    const right = rightFolderName(basename(dir), topicId, { byName, byId })
+    const right = correctedDirName(basename(dir), topicId, { byName, byId })
     if (right === undefined) continue
     const renamed = join(dirname(dir), right)
     throw new InvalidArgumentError(
       `${dir} has no records of topic ${topic}: its topic id is that of another`,
       {
         file: dir,
-        hint: `rename it to ${right}; "kafkats adopt ${shellQuoted(renamed)} --into ${shellQuoted(root)}" then takes it`,
+        hint: `rename it to ${right}; "kafkats adopt ${shellQuoted(renamed)} --into ${shellQuoted(logDir)}" then takes it`,
       },
     )
   }
@@ -407,7 +414,7 @@ function summaryOf(planned: PlannedTopic): AdoptedTopic {
   return { topic, topicId, existed, config, retention, hadUnknownConfig }
 }
 
-function arriving({
+function toArrivingTopic({
   topic,
   topicId,
   config,
@@ -436,29 +443,32 @@ function adoptedPartition(
 }
 
 function planTopics(
-  root: string,
-  sources: readonly Source[],
+  logDir: string,
+  sources: readonly AdoptionSource[],
   image: MetadataImage | undefined,
   options: AdoptOptions,
 ): PlannedTopic[] {
-  const byTopic = new Map<string, Source[]>()
+  const byTopic = new Map<string, AdoptionSource[]>()
   for (const source of sources) {
-    const of = byTopic.get(source.topic)
-    if (of === undefined) byTopic.set(source.topic, [source])
-    else of.push(source)
+    const topicSources = byTopic.get(source.topic)
+    if (topicSources === undefined) byTopic.set(source.topic, [source])
+    else topicSources.push(source)
   }
   const taken = new Set(image?.topicsById.keys())
-  return Array.from(byTopic, ([topic, of]) => {
+  return Array.from(byTopic, ([topic, topicSources]) => {
     const existing = image?.topics.get(topic)
-    const count = Math.max(partitionsBefore(topic, of), ...of.map(({ partition }) => partition + 1))
+    const count = Math.max(
+      sourcePartitionCount(topic, topicSources),
+      ...topicSources.map(({ partition }) => partition + 1),
+    )
     // An adoption that was rolled back may have left the topic without records.
-    const fits = existing?.partitions.length === count && !isUsed(root, topic, image)
+    const fits = existing?.partitions.length === count && !topicHasRecords(logDir, topic, image)
     if (existing !== undefined && topic.startsWith('__') && !fits) {
       throw new InvalidArgumentError(`the log directory already has ${topic}`, {
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
-    const found = of.find(({ topicId }) => topicId !== undefined)?.topicId
+    const found = topicSources.find(({ topicId }) => topicId !== undefined)?.topicId
     const isFree = found !== undefined && !taken.has(found)
     const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
     // If two topics have the same id, the second is a copy and gets a new id.
@@ -467,9 +477,9 @@ function planTopics(
       topic,
       topicId,
       existed: existing !== undefined,
-      ...planConfigs(topic, of, image, options),
-      sources: of,
-      knownPartitions: existing === undefined ? partitionsBefore(topic, of) : 0,
+      ...planAdoptedConfigs(topic, topicSources, image, options),
+      sources: topicSources,
+      knownPartitions: existing === undefined ? sourcePartitionCount(topic, topicSources) : 0,
     }
   })
 }
@@ -481,11 +491,11 @@ function planTopics(
  * Returns 0 if the count is unknown, or if the user adopts only some of the partitions that the
  * source holds. The topic then gets no extra partitions.
  */
-function partitionsBefore(topic: string, sources: readonly Source[]): number {
-  const roots = [...new Set(sources.map(({ from }) => from))]
-  const held = new Set(roots.flatMap((root) => root.partitionsOf(topic)))
-  if (held.size !== sources.length) return 0
-  return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
+function sourcePartitionCount(topic: string, sources: readonly AdoptionSource[]): number {
+  const logDirs = [...new Set(sources.map(({ from }) => from))]
+  const heldPartitions = new Set(logDirs.flatMap((logDir) => logDir.partitionsOf(topic)))
+  if (heldPartitions.size !== sources.length) return 0
+  return Math.max(...logDirs.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 
 /**
@@ -493,22 +503,27 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
  * @throws InvalidArgumentError if it has records of one of the partitions, or has partitions but no
  * metadata
  */
-function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source[]): void {
-  const folders = existsSync(root)
-    ? partitionFoldersIn(diskFileSystem, root).filter(isLivePartitionFolder)
+function ensureDestinationIsFree(
+  logDir: string,
+  hasMetadata: boolean,
+  sources: readonly AdoptionSource[],
+): void {
+  const partitionDirs = existsSync(logDir)
+    ? partitionDirsIn(diskFileSystem, logDir).filter(isLivePartitionDir)
     : []
   // An adoption that was killed may have left an empty metadata log.
-  const isData = (name: string): boolean => name !== METADATA_FOLDER || hasRecords(join(root, name))
-  if (!hasMetadata && folders.some(isData)) {
-    throw new InvalidArgumentError(`${root} has partitions without metadata`, {
-      file: root,
-      hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(root)} DIR --into NEW"`,
+  const isData = (name: string): boolean =>
+    name !== METADATA_DIR_NAME || hasRecords(join(logDir, name))
+  if (!hasMetadata && partitionDirs.some(isData)) {
+    throw new InvalidArgumentError(`${logDir} has partitions without metadata`, {
+      file: logDir,
+      hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(logDir)} DIR --into NEW"`,
     })
   }
   for (const { name } of sources) {
-    const dir = join(root, name)
+    const dir = join(logDir, name)
     if (!hasRecords(dir)) continue
-    throw new InvalidArgumentError(`${root} has records of ${name} already`, {
+    throw new InvalidArgumentError(`${logDir} has records of ${name} already`, {
       file: dir,
       hint: 'move that partition out of the log directory first, or adopt into a new one',
     })
@@ -516,17 +531,17 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
 }
 
 /** @throws InvalidArgumentError if a given config could remove records from the other partitions of an existing topic */
-function ensureOwnRecordsStay(
-  root: string,
-  { topic, removing }: PlannedTopic,
+function ensureExistingRecordsStay(
+  logDir: string,
+  { topic, removalError }: PlannedTopic,
   image: MetadataImage | undefined,
 ): void {
-  if (removing !== undefined && isUsed(root, topic, image)) throw removing
+  if (removalError !== undefined && topicHasRecords(logDir, topic, image)) throw removalError
 }
 
-function isUsed(root: string, topic: string, image: MetadataImage | undefined): boolean {
+function topicHasRecords(logDir: string, topic: string, image: MetadataImage | undefined): boolean {
   const partitions = image?.topics.get(topic)?.partitions ?? []
-  return partitions.some((_, number) => hasRecords(join(root, partitionFolderName(topic, number))))
+  return partitions.some((_, number) => hasRecords(join(logDir, partitionDirName(topic, number))))
 }
 
 function hasRecords(dir: string): boolean {
@@ -538,9 +553,9 @@ function hasRecords(dir: string): boolean {
 /**
  * Saves the contents of the log directory's checkpoints, and returns a function that restores them.
  */
-function keepCheckpoints(root: string): () => void {
+function saveCheckpoints(logDir: string): () => void {
   const before = CHECKPOINTS.map((name) => {
-    const path = join(root, name)
+    const path = join(logDir, name)
     return { path, bytes: existsSync(path) ? readFileSync(path) : undefined }
   })
   return () => {
@@ -551,14 +566,14 @@ function keepCheckpoints(root: string): () => void {
   }
 }
 
-function mergeCheckpoints(root: string, sources: readonly Source[]): void {
+function mergeCheckpoints(logDir: string, sources: readonly AdoptionSource[]): void {
   for (const checkpoint of CHECKPOINTS) {
-    const merged = readRootCheckpoint(diskFileSystem, root, checkpoint)
+    const merged = readLogDirCheckpoint(diskFileSystem, logDir, checkpoint)
     for (const { name, from } of sources) {
       const offset = from.checkpoints.get(checkpoint)?.get(name)
       if (offset === undefined) merged.delete(name)
       else merged.set(name, offset)
     }
-    writeOffsetCheckpoint(diskFileSystem, join(root, checkpoint), merged)
+    writeOffsetCheckpoint(diskFileSystem, join(logDir, checkpoint), merged)
   }
 }

@@ -8,21 +8,21 @@ import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import {
   configsOfCopy,
   findRemovingChange,
-  type FormerRetention,
-  formerRetention,
+  type PreviousRetention,
+  previousRetention,
   hasPolicy,
-  POLICY,
+  CLEANUP_POLICY,
   retentionOff,
 } from '../../internal-topics/placement/destination-configs.ts'
 import { type ConfigLayers, TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import type { Source } from './source.ts'
+import type { AdoptionSource } from './source.ts'
 
 export interface PlannedConfigs {
   /** The topic's own configs after the adoption. */
   readonly config: ConfigProperties
   /** The retention limits that are turned off, with their previous values. */
-  readonly retention: FormerRetention
+  readonly retention: PreviousRetention
   /** Whether the topic is new, and no source has metadata with its configs. */
   readonly hadUnknownConfig: boolean
   /**
@@ -35,7 +35,7 @@ export interface PlannedConfigs {
    * The error to throw if the topic already has records, because a given config could remove some
    * of them. Undefined if the configs are safe.
    */
-  readonly removing: InvalidArgumentError | undefined
+  readonly removalError: InvalidArgumentError | undefined
 }
 
 export interface ConfigOptions {
@@ -50,9 +50,9 @@ const TIERING = /^(remote|local\.retention)\./
  * keeps its own. The user's configs override both, and retention is turned off.
  * @param image the metadata of the destination; undefined for a new log directory
  */
-export function planConfigs(
+export function planAdoptedConfigs(
   topic: string,
-  sources: readonly Source[],
+  sources: readonly AdoptionSource[],
   image: MetadataImage | undefined,
   { config: given = {}, onNote }: ConfigOptions,
 ): PlannedConfigs {
@@ -61,7 +61,7 @@ export function planConfigs(
   const compaction = compactionOf(topic, { ...layers, wasCleaned })
   const policy = compaction?.isGuess === true ? undefined : compaction?.policy
   const existed = image?.topics.has(topic) === true
-  if (!existed && compaction?.isGuess === true && given[POLICY] === undefined) {
+  if (!existed && compaction?.isGuess === true && given[CLEANUP_POLICY] === undefined) {
     onNote?.(
       `${topic} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
     )
@@ -73,15 +73,19 @@ export function planConfigs(
   const before = { ...defaults, ...own }
   // Retention is turned off in the topic's own configs, because a broker default may later be
   // changed for other topics.
-  const off = retentionOff({ [POLICY]: before[POLICY] ?? 'delete', ...own, ...given }, given)
+  const off = retentionOff(
+    { [CLEANUP_POLICY]: before[CLEANUP_POLICY] ?? 'delete', ...own, ...given },
+    given,
+  )
   const config = { ...own, ...given, ...off }
   parseLogConfig(existed ? given : config)
   return {
     config,
-    retention: formerRetention(off, own),
+    retention: previousRetention(off, own),
     hadUnknownConfig: !existed && layers === undefined,
-    needsKeys: hasPolicy(before, 'compact') && given[POLICY] === undefined && policy === undefined,
-    removing: existed ? findRemovingChange(topic, { ...given, ...off }, before) : undefined,
+    needsKeys:
+      hasPolicy(before, 'compact') && given[CLEANUP_POLICY] === undefined && policy === undefined,
+    removalError: existed ? findRemovingChange(topic, { ...given, ...off }, before) : undefined,
   }
 }
 
@@ -92,7 +96,7 @@ function copiedConfigs(
   const all = Object.entries(configsOfCopy(new TopicConfigs(layers ?? {})))
   // The copy has the local segments only, and no remote storage.
   const local = Object.fromEntries(all.filter(([name]) => !TIERING.test(name)))
-  return policy === undefined ? local : { ...local, [POLICY]: policy }
+  return policy === undefined ? local : { ...local, [CLEANUP_POLICY]: policy }
 }
 
 function defaultsIn(image: MetadataImage | undefined): ConfigProperties {
@@ -107,7 +111,7 @@ function defaultsIn(image: MetadataImage | undefined): ConfigProperties {
  * have its name. This reads the image instead of asking a `NodeLayout`, because an adoption also
  * uses the readable part of a damaged metadata log.
  */
-function layersOf(topic: string, sources: readonly Source[]): ConfigLayers | undefined {
+function layersOf(topic: string, sources: readonly AdoptionSource[]): ConfigLayers | undefined {
   for (const {
     topicId = '',
     from: { image, removedConfigs },

@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { closeAfter } from '../../base/close-after.ts'
 import {
-  asideName,
+  retiredDirName,
   diskFileSystem,
   type FileSystem,
   hasMounts,
@@ -19,7 +19,7 @@ import {
   parseFileName,
   PARTITION_METADATA_NAME,
   segmentBases,
-  STRAY_FOLDER_SUFFIX,
+  STRAY_DIR_SUFFIX,
   SwapView,
   writePartitionMetadata,
 } from '../../storage/index.ts'
@@ -37,10 +37,10 @@ interface CopyOptions {
  * Copies a partition into a `-stray` directory beside `to`, which no broker serves.
  * @returns the path of that directory
  */
-export function copyAside(from: string, to: string, options: CopyOptions): string {
-  const aside = join(dirname(to), asideName(basename(to), randomUuid(), STRAY_FOLDER_SUFFIX))
-  runToCompletion(copyFiles(diskFileSystem, from, aside, options))
-  return aside
+export function copyToStrayDir(from: string, to: string, options: CopyOptions): string {
+  const stagingDir = join(dirname(to), retiredDirName(basename(to), randomUuid(), STRAY_DIR_SUFFIX))
+  runToCompletion(copyFiles(diskFileSystem, from, stagingDir, options))
+  return stagingDir
 }
 
 /**
@@ -50,11 +50,11 @@ export function copyAside(from: string, to: string, options: CopyOptions): strin
 export function* copyFiles(
   fs: FileSystem,
   from: string,
-  aside: string,
+  stagingDir: string,
   options: CopyOptions,
 ): Steps<void> {
   const { fromSegment = 0n } = options
-  fs.makeDirectory(aside)
+  fs.makeDirectory(stagingDir)
   const names = fs
     .list(from)
     .filter((name) => isPartOfLog(name) && (offsetOfFileName(name) ?? fromSegment) >= fromSegment)
@@ -65,22 +65,27 @@ export function* copyFiles(
   for (const name of names) {
     yield
     const isClosed = name.endsWith(LOG_SUFFIX) && name !== active
-    if (options.link && !hasMounts(fs) && isClosed && tryLink(join(from, name), join(aside, name)))
+    if (
+      options.link &&
+      !hasMounts(fs) &&
+      isClosed &&
+      tryLink(join(from, name), join(stagingDir, name))
+    )
       continue
-    copyFile(fs, join(from, name), join(aside, name))
+    copyFile(fs, join(from, name), join(stagingDir, name))
   }
   // Drop the leader epochs before the first segment, which a tiered partition keeps. In the copy
   // they would look like the epochs of a lost segment.
-  const [firstBase = 0n] = segmentBases(SwapView.over(fs, aside), aside)
-  const epochs = join(aside, LEADER_EPOCH_CHECKPOINT_NAME)
-  const [first] = knownEpochs(fs, aside)
+  const [firstBase = 0n] = segmentBases(SwapView.over(fs, stagingDir), stagingDir)
+  const epochs = join(stagingDir, LEADER_EPOCH_CHECKPOINT_NAME)
+  const [first] = knownEpochs(fs, stagingDir)
   if (first !== undefined && first.startOffset < firstBase)
     LeaderEpochs.open(fs, epochs).truncateFromStart(firstBase)
-  writePartitionMetadata(fs, join(aside, PARTITION_METADATA_NAME), {
+  writePartitionMetadata(fs, join(stagingDir, PARTITION_METADATA_NAME), {
     version: 0,
     topicId: options.topicId,
   })
-  fs.syncDirectory(aside)
+  fs.syncDirectory(stagingDir)
 }
 
 /**

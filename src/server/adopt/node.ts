@@ -15,7 +15,7 @@ import {
 } from '../../internal-topics/metadata/releases.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { type MetadataPlanOptions, planMetadata } from '../metadata/plan.ts'
-import type { Source } from './source.ts'
+import type { AdoptionSource } from './source.ts'
 
 type WantedNode = Pick<MetadataPlanOptions, 'nodeId' | 'clusterId' | 'level'>
 
@@ -43,12 +43,12 @@ export function wantedNode(
  * Returns the level of `metadata.version` that a log directory has, or will get if it is new.
  * @throws as {@link planMetadata}, and InvalidArgumentError for a directory of another cluster
  */
-export function plannedLevel(root: string, wanted: WantedNode): number {
-  const { identity, level } = planMetadata(root, wanted)
+export function plannedLevel(logDir: string, wanted: WantedNode): number {
+  const { identity, level } = planMetadata(logDir, wanted)
   if (identity.clusterId === (wanted.clusterId ?? identity.clusterId)) return level
   throw new InvalidArgumentError(
-    `${root} belongs to cluster ${identity.clusterId}, not to cluster ${wanted.clusterId}`,
-    { file: root, hint: '--cluster-id applies only to a new directory' },
+    `${logDir} belongs to cluster ${identity.clusterId}, not to cluster ${wanted.clusterId}`,
+    { file: logDir, hint: '--cluster-id applies only to a new directory' },
   )
 }
 
@@ -57,11 +57,14 @@ export function plannedLevel(root: string, wanted: WantedNode): number {
  * can start on the new log directory. Returns undefined if the destination is already formatted, or
  * if no source has a level that kafkats can write.
  */
-export function sourceLevel(root: string, sources: readonly Source[]): number | undefined {
-  if (existsSync(join(root, META_PROPERTIES_NAME))) return undefined
-  const roots = new Map(sources.map((source) => [dirname(source.dir), source]))
+export function sourceLevel(
+  logDir: string,
+  sources: readonly AdoptionSource[],
+): number | undefined {
+  if (existsSync(join(logDir, META_PROPERTIES_NAME))) return undefined
+  const logDirs = new Map(sources.map((source) => [dirname(source.dir), source]))
   const levels = Array.from(
-    roots,
+    logDirs,
     ([dir, { fs, from }]) =>
       from.image?.features.get(METADATA_VERSION_FEATURE) ??
       ifIntact(() => readBootstrap(fs, dir))?.level ??

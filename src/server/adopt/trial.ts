@@ -15,7 +15,7 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   NO_EVIDENCE,
-  openAsLeft,
+  openRecoveringIfUnclean,
   type Permit,
   permitFor,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -26,10 +26,13 @@ import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
-import type { Source } from './source.ts'
+import type { AdoptionSource } from './source.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-export type OnRefused = (partition: Pick<Source, 'name' | 'dir'>, error: KafkatsError) => void
+export type OnRefused = (
+  partition: Pick<AdoptionSource, 'name' | 'dir'>,
+  error: KafkatsError,
+) => void
 
 export interface TrialOptions {
   readonly configOf: (topic: string) => ConfigProperties
@@ -42,7 +45,7 @@ export interface TrialOptions {
 }
 
 /** The state that the copy of a partition will have after it has been opened and recovered. */
-export interface TriedLog {
+export interface TriedCopy {
   /** The number of valid records that recovery will remove. */
   readonly records: number
   readonly segments: readonly { readonly baseOffset: bigint; readonly size: number }[]
@@ -59,13 +62,13 @@ export interface TriedLog {
  * @throws LossNotAcceptedError, and the error of `Log.open` for a source if there is no `onRefused`
  */
 export function tryLogs(
-  sources: readonly Source[],
-  root: string,
+  sources: readonly AdoptionSource[],
+  logDir: string,
   options: TrialOptions,
-): { readonly tried: ReadonlyMap<string, TriedLog>; readonly permit: Permit } {
+): { readonly tried: ReadonlyMap<string, TriedCopy>; readonly permit: Permit } {
   const { configOf, keyed, acceptLoss, onRefused } = options
   const areClosed = sources.every(({ from }) => from.wasClosed)
-  const cleanShutdown = areClosed && existsSync(join(root, CLEAN_SHUTDOWN_NAME))
+  const cleanShutdown = areClosed && existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))
   const copies = sources.flatMap((source) => {
     const config = configOf(source.topic)
     try {
@@ -87,10 +90,10 @@ export function tryLogs(
     )
   }
   ensureLossAccepted(copies, { acceptLoss }, (_, dirs) => {
-    const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
-    return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
+    const partitionDirs = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
+    return advice`${kafkats('recover', { dirs: partitionDirs, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })
-  const own = tryRoot(root, areClosed, options)
+  const own = tryLogDir(logDir, areClosed, options)
   const logs = [...own.logs, ...copies.flatMap(({ result }) => result.logs)]
   const permit = permitFor(
     { logs, plannedLosses: [...own.plannedLosses, ...copies] },
@@ -100,10 +103,10 @@ export function tryLogs(
 }
 
 function tryLog(
-  { fs: below, dir, name, from }: Source,
+  { fs: below, dir, name, from }: AdoptionSource,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
   needsKeys: boolean,
-): TriedLog & { readonly lacksKeys: boolean; readonly result: TrialResult } {
+): TriedCopy & { readonly lacksKeys: boolean; readonly result: TrialResult } {
   // The last batch needs no check here, because each copy is checked in full before it is adopted.
   const trial = new Trial(below, { endCheck: 'none' })
   const { fs, permit } = trial
@@ -111,12 +114,12 @@ function tryLog(
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }
   const log = runToCompletion(
-    openAsLeft(dir, {
+    openRecoveringIfUnclean(dir, {
       ...options,
       fs,
       create: false,
       permit,
-      rootIsLocked: true,
+      isLogDirLocked: true,
       recoveryPoint: from.checkpoints.get(RECOVERY_POINT_CHECKPOINT_NAME)?.get(name),
       logStartOffset: from.checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.get(name),
     }),
@@ -150,12 +153,12 @@ function hasKeylessRecord(log: Log): boolean {
  * destination was not closed cleanly, or if a source was not, because the adoption then removes the
  * clean shutdown marker.
  */
-function tryRoot(root: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
+function tryLogDir(logDir: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
   const trial = new Trial(diskFileSystem, { endCheck: 'none' })
-  if (existsSync(root)) {
-    ensureNoBroker(diskFileSystem, root)
-    if (!areClosed) trial.fs.remove(join(root, CLEAN_SHUTDOWN_NAME))
-    LogManager.open(root, { ...trial, configOf, brokerIsStopped: true }).abandon()
+  if (existsSync(logDir)) {
+    ensureNoBroker(diskFileSystem, logDir)
+    if (!areClosed) trial.fs.remove(join(logDir, CLEAN_SHUTDOWN_NAME))
+    LogManager.open(logDir, { ...trial, configOf, brokerIsStopped: true }).abandon()
   }
   return trial.judge(NO_EVIDENCE)
 }

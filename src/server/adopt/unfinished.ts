@@ -4,14 +4,14 @@
  */
 import { createHash } from 'node:crypto'
 import { join, resolve } from 'node:path'
-import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
+import { createRegisteredPartitions } from '../../internal-topics/placement/keep-registered.ts'
 import {
-  asideName,
+  retiredDirName,
   diskFileSystem as fs,
-  refuseUnfinishedRoot,
-  STRAY_FOLDER_SUFFIX,
-  takeBackCopy,
-  unfinishedIn,
+  refuseUnfinishedLogDir,
+  STRAY_DIR_SUFFIX,
+  rollBackCopy,
+  journalsIn,
 } from '../../storage/index.ts'
 
 /**
@@ -19,21 +19,21 @@ import {
  * will copy again.
  * @throws NotAPartitionError if other work in the log directory is unfinished
  */
-export function beginAgain(root: string, names: ReadonlySet<string>): void {
-  for (const work of unfinishedIn(fs, resolve(root))) {
-    const listed = Object.keys(work.partitions)
-    if (work.kind !== 'copy' || !listed.every((name) => names.has(name))) continue
-    takeBackCopy(fs, work, {})
-    keepRegistered(fs, work.dir, listed)
+export function rollBackKilledAdoption(logDir: string, names: ReadonlySet<string>): void {
+  for (const work of journalsIn(fs, resolve(logDir))) {
+    const journaled = Object.keys(work.partitions)
+    if (work.kind !== 'copy' || !journaled.every((name) => names.has(name))) continue
+    rollBackCopy(fs, work, {})
+    createRegisteredPartitions(fs, work.dir, journaled)
   }
-  refuseUnfinishedRoot(fs, root)
+  refuseUnfinishedLogDir(fs, logDir)
 }
 
 /**
  * Returns the directory in which kafkats 0.7.0 and earlier stage the copy of a partition. A killed
  * run of such a release leaves it behind.
  */
-export function formerStagingOf(root: string, name: string): string {
+export function legacyStagingDirOf(logDir: string, name: string): string {
   const id = createHash('sha256').update(name).digest().toString('base64url', 0, 16)
-  return join(root, asideName(name, id, STRAY_FOLDER_SUFFIX))
+  return join(logDir, retiredDirName(name, id, STRAY_DIR_SUFFIX))
 }

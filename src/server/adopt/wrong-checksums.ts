@@ -11,12 +11,12 @@ import { advice, kafkats } from '../../base/text/advice.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { BatchScanner, diskFileSystem, logFileName, SwapView } from '../../storage/index.ts'
-import type { Source } from './source.ts'
-import type { TriedLog } from './trial.ts'
+import type { AdoptionSource } from './source.ts'
+import type { TriedCopy } from './trial.ts'
 
 /** The first damaged batch of a copy. */
 export interface CopiedDamage {
-  readonly source: Source
+  readonly source: AdoptionSource
   /** The file name of the segment that holds the batch. */
   readonly segment: string
   /** The number of offsets from the damaged batch to the log end, which a consumer cannot reach. */
@@ -28,9 +28,9 @@ export interface CopiedDamage {
  * the first damage, if any. Yields before each segment.
  */
 export function* findDamage(
-  source: Source,
+  source: AdoptionSource,
   dir: string,
-  { segments, logStartOffset, logEndOffset }: TriedLog,
+  { segments, logStartOffset, logEndOffset }: TriedCopy,
 ): Steps<CopiedDamage | undefined> {
   const fs = SwapView.over(diskFileSystem, dir)
   for (const { baseOffset, size } of segments) {
@@ -79,7 +79,7 @@ export function ensureNoDamage(damage: readonly CopiedDamage[]): void {
 }
 
 /** Returns the note about damage that the user has accepted with `--accept-loss`. */
-export function damageNote({ source, segment }: CopiedDamage, root: string): string {
-  const dir = join(root, source.name)
+export function damageNote({ source, segment }: CopiedDamage, logDir: string): string {
+  const dir = join(logDir, source.name)
   return `${segment} is damaged in ${dir}, as it is in the source; "kafkats verify ${shellQuoted(dir)}" names the batches and the repair`
 }

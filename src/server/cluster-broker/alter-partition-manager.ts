@@ -8,7 +8,7 @@ import { ALTER_PARTITION } from './exchanges.ts'
 import type { LeaderPartition } from './leader-partition.ts'
 
 /** A partition that this broker leads, with the ids by which the controllers know it. */
-export interface PlacedPartition {
+export interface IdentifiedLeaderPartition {
   readonly topicId: string
   readonly partition: number
   readonly led: LeaderPartition
@@ -22,7 +22,7 @@ const TIMEOUT_MS = 30_000
  * The errors after which a proposal is not sent again: the controllers have already changed the
  * partition, so the leader waits for the new metadata.
  */
-const OVERTAKEN: readonly ErrorName[] = [
+const SUPERSEDED: readonly ErrorName[] = [
   'FENCED_LEADER_EPOCH',
   'INVALID_UPDATE_VERSION',
   'INVALID_REQUEST',
@@ -47,7 +47,7 @@ export class AlterPartitionManager {
   readonly #nodeId: number
   readonly #brokerEpoch: () => bigint
   readonly #onFailure: (error: unknown) => void
-  readonly #waiting = new Map<string, PlacedPartition>()
+  readonly #waiting = new Map<string, IdentifiedLeaderPartition>()
   #isSending = false
   #isStopped = false
 
@@ -64,7 +64,7 @@ export class AlterPartitionManager {
   }
 
   /** Queues a partition whose leader has a new proposal. */
-  submit(placed: PlacedPartition): void {
+  submit(placed: IdentifiedLeaderPartition): void {
     this.#waiting.set(keyOf(placed.topicId, placed.partition), placed)
     if (this.#isSending) return
     this.#isSending = true
@@ -79,7 +79,7 @@ export class AlterPartitionManager {
     // Proposals that are submitted in the same tick share one request.
     await Promise.resolve()
     while (this.#waiting.size > 0 && !this.#isStopped) {
-      const sent = new Map<string, PlacedPartition>()
+      const sent = new Map<string, IdentifiedLeaderPartition>()
       for (const [key, placed] of this.#waiting) {
         this.#waiting.delete(key)
         if (sent.set(key, placed).size === MAX_AT_ONCE) break
@@ -90,19 +90,19 @@ export class AlterPartitionManager {
         const response = await this.#channel.send(
           ALTER_PARTITION,
           { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
-          { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
+          { isFromInactiveController: isNotController, giveUpMs: TIMEOUT_MS },
         )
-        const left = response.errorCode === ERROR_CODES.NONE ? take(response, sent) : sent
-        if (left.size > 0) await this.#again(left)
+        const left = response.errorCode === ERROR_CODES.NONE ? applyResponse(response, sent) : sent
+        if (left.size > 0) await this.#requeue(left)
       } catch (error) {
         if (!(error instanceof BrokerUnreachableError)) this.#onFailure(error)
-        await this.#again(sent)
+        await this.#requeue(sent)
       }
     }
     this.#isSending = false
   }
 
-  async #again(sent: ReadonlyMap<string, PlacedPartition>): Promise<void> {
+  async #requeue(sent: ReadonlyMap<string, IdentifiedLeaderPartition>): Promise<void> {
     await sleep(RETRY_MS)
     // A leader that has resigned meanwhile must not replace the proposal of its successor.
     for (const [key, placed] of sent) if (!this.#waiting.has(key)) this.#waiting.set(key, placed)
@@ -113,10 +113,10 @@ export class AlterPartitionManager {
  * Applies a response.
  * @returns the partitions to send again, including those that the response leaves out
  */
-function take(
+function applyResponse(
   { topics }: AlterPartitionResponse,
-  sent: ReadonlyMap<string, PlacedPartition>,
-): ReadonlyMap<string, PlacedPartition> {
+  sent: ReadonlyMap<string, IdentifiedLeaderPartition>,
+): ReadonlyMap<string, IdentifiedLeaderPartition> {
   const left = new Map(sent)
   for (const { topicId = '', partitions } of topics) {
     for (const { partitionIndex, errorCode, isr, leaderEpoch, partitionEpoch } of partitions) {
@@ -126,14 +126,14 @@ function take(
       const name = errorName(errorCode)
       if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
       else if (DECLINED.includes(name)) placed.led.declined()
-      else if (!OVERTAKEN.includes(name)) continue
+      else if (!SUPERSEDED.includes(name)) continue
       left.delete(key)
     }
   }
   return left
 }
 
-function topicsOf(all: Iterable<PlacedPartition>): TopicData[] {
+function topicsOf(all: Iterable<IdentifiedLeaderPartition>): TopicData[] {
   const byTopic = new Map<string, TopicData['partitions'][number][]>()
   for (const { topicId, partition: partitionIndex, led } of all) {
     const { proposal } = led

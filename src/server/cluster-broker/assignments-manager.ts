@@ -71,7 +71,7 @@ export class AssignmentsManager {
         const { errorCode } = await this.#channel.send(
           ASSIGN_DIRECTORIES,
           { ...this.#broker, directories },
-          { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
+          { isFromInactiveController: isNotController, giveUpMs: TIMEOUT_MS },
         )
         if (errorCode !== ERROR_CODES.NONE) {
           throw refusal(errorName(errorCode), 'the controllers do not record log directories')

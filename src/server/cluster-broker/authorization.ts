@@ -44,7 +44,7 @@ async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
     permissionType: ANY,
   }
   const { errorCode } = await channel.send(DESCRIBE_ACLS, everything, {
-    isElsewhere: () => false,
+    isFromInactiveController: () => false,
     giveUpMs: TIMEOUT_MS,
   })
   return errorCode !== ERROR_CODES.SECURITY_DISABLED

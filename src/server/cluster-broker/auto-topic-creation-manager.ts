@@ -71,7 +71,10 @@ export class AutoTopicCreationManager {
     const request = { topics, timeoutMs: CREATION_MS, validateOnly: false }
     const answer =
       client === undefined
-        ? await this.#channel.send(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
+        ? await this.#channel.send(CREATE_TOPICS, request, {
+            isFromInactiveController,
+            giveUpMs: CREATION_MS,
+          })
         : await this.#requestFor(client, request)
     for (const { name, errorCode, errorMessage } of answer.topics) {
       const error = errorName(errorCode)
@@ -95,7 +98,7 @@ export class AutoTopicCreationManager {
       ENVELOPE,
       envelopeOf(client, frame),
       {
-        isElsewhere: isNotController,
+        isFromInactiveController: isNotController,
         giveUpMs: CREATION_MS,
       },
     )
@@ -144,7 +147,7 @@ export class AutoTopicCreationManager {
   }
 }
 
-function isElsewhere({ topics }: CreateTopicsResponse): boolean {
+function isFromInactiveController({ topics }: CreateTopicsResponse): boolean {
   return topics.some(({ errorCode }) => errorCode === ERROR_CODES.NOT_CONTROLLER)
 }
 

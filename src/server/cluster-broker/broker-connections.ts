@@ -1,6 +1,6 @@
 import { type OpenConnection, openConnection } from '../../client/open-connection.ts'
 import type { Brokers } from '../../client/cluster.ts'
-import type { Credentials } from '../../client/credentials.ts'
+import type { InterNodeCredentials } from '../../client/credentials.ts'
 import type { Exchange } from '../../client/exchanges.ts'
 import type { NodeConnection, Pause } from '../../client/node-connection.ts'
 import { refusal } from '../../client/refusal.ts'
@@ -26,7 +26,7 @@ export class BrokerConnections implements Brokers {
   readonly bootstrap = 'the cluster'
   readonly #now: () => ClusterImage
   readonly #listenerName: string
-  readonly #credentials: Credentials
+  readonly #credentials: InterNodeCredentials
   readonly #timeoutMs: number
   readonly #open: OpenConnection
   readonly #pause: Pause | undefined
@@ -37,7 +37,7 @@ export class BrokerConnections implements Brokers {
   constructor(
     now: () => ClusterImage,
     listenerName: string,
-    credentials: Credentials,
+    credentials: InterNodeCredentials,
     options: {
       readonly timeoutMs?: number
       readonly pause?: Pause

@@ -120,7 +120,7 @@ export class BrokerLifecycleManager {
           logDirs: [...options.directoryIds].sort(),
           previousBrokerEpoch: options.previousBrokerEpoch,
         },
-        { isElsewhere: isNotController, giveUpMs: registrationMs },
+        { isFromInactiveController: isNotController, giveUpMs: registrationMs },
       )
       if (errorCode === ERROR_CODES.NONE)
         return new BrokerLifecycleManager(options, brokerEpoch ?? -1n)
@@ -227,7 +227,7 @@ export class BrokerLifecycleManager {
           offlineLogDirs: this.#failedDirectories,
           cordonedLogDirs: null,
         },
-        { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
+        { isFromInactiveController: isNotController, giveUpMs: TIMEOUT_MS },
       )
       if (response.errorCode !== ERROR_CODES.NONE) {
         throw refusal(errorName(response.errorCode), 'the controllers refuse a heartbeat')

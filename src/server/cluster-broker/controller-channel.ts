@@ -1,4 +1,4 @@
-import type { Credentials } from '../../client/credentials.ts'
+import type { InterNodeCredentials } from '../../client/credentials.ts'
 import type { Exchange } from '../../client/exchanges.ts'
 import type { Address, NodeConnection } from '../../client/node-connection.ts'
 import { type OpenConnection, openConnection } from '../../client/open-connection.ts'
@@ -24,7 +24,7 @@ export function isNotController({ errorCode }: { readonly errorCode: number }): 
 
 interface SendOptions<A> {
   /** Whether a response says that its controller is not the active one. */
-  readonly isElsewhere: (response: A) => boolean
+  readonly isFromInactiveController: (response: A) => boolean
   /**
    * The time limit, including the wait behind earlier requests. A request whose time ran out while it waited still
    * gets one attempt, unless the one before it gave up.
@@ -34,7 +34,7 @@ interface SendOptions<A> {
    * Whether the request is forwarded for a client. An unreadable response then fails it at once:
    * the response may be too long, and a retry would get the same.
    */
-  readonly isOfClient?: boolean
+  readonly isForwarded?: boolean
   /** Aborts the wait behind earlier requests, and the wait for an active controller. */
   readonly signal?: AbortSignal
 }
@@ -52,7 +52,7 @@ const WATCH_MS = 1000
  */
 export class ControllerChannel {
   readonly #leader: () => Address | undefined
-  readonly #credentials: Credentials
+  readonly #credentials: InterNodeCredentials
   readonly #timeoutMs: number | undefined
   readonly #open: OpenConnection
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
@@ -68,7 +68,7 @@ export class ControllerChannel {
    */
   constructor(
     leader: () => Address | undefined,
-    credentials: Credentials,
+    credentials: InterNodeCredentials,
     options: {
       readonly timeoutMs?: number | undefined
       readonly open?: OpenConnection | undefined
@@ -116,7 +116,7 @@ export class ControllerChannel {
   async #sendUntil<Q, A>(
     exchange: Exchange<Q, A>,
     value: Q,
-    { isElsewhere, isOfClient = false, signal }: SendOptions<A>,
+    { isFromInactiveController, isForwarded = false, signal }: SendOptions<A>,
     until: number,
   ): Promise<A> {
     let failure = new BrokerUnreachableError('no controller leads')
@@ -127,12 +127,12 @@ export class ControllerChannel {
         try {
           const node = await this.#connectTo(address)
           const response = await node.send(exchange, value)
-          if (!isElsewhere(response)) return response
+          if (!isFromInactiveController(response)) return response
           await this.#disconnect()
         } catch (error) {
           await this.#disconnect()
           if (!(error instanceof BrokerUnreachableError)) throw error
-          if (isOfClient && error.cause instanceof MalformedMessageError) throw error
+          if (isForwarded && error.cause instanceof MalformedMessageError) throw error
           failure = error
         } finally {
           unwatch()

@@ -7,7 +7,7 @@ import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { Partition } from '../replicas/partition.ts'
 
 /** The APIs that change or reveal the state of groups and their offsets. */
-const OF_GROUPS: ReadonlySet<Api> = new Set([
+const GROUP_APIS: ReadonlySet<Api> = new Set([
   APIS.ConsumerGroupHeartbeat,
   APIS.DeleteGroups,
   APIS.JoinGroup,
@@ -19,7 +19,7 @@ const OF_GROUPS: ReadonlySet<Api> = new Set([
   APIS.TxnOffsetCommit,
 ])
 /** The APIs that change or reveal the state of transactions. */
-const OF_TRANSACTIONS: ReadonlySet<Api> = new Set([
+const TRANSACTION_APIS: ReadonlySet<Api> = new Set([
   APIS.AddOffsetsToTxn,
   APIS.AddPartitionsToTxn,
   APIS.DescribeTransactions,
@@ -46,7 +46,7 @@ export function respondingWhenReplicated(
    * far as this broker leads them.
    */
   const partitionsOf = (api: Api, ids: readonly string[]): readonly Partition[] => {
-    const [topic, coordinator] = OF_GROUPS.has(api)
+    const [topic, coordinator] = GROUP_APIS.has(api)
       ? [OFFSETS_TOPIC, groups]
       : [TRANSACTIONS_TOPIC, transactions]
     return [...new Set(ids.map((id) => coordinator.partitionFor(id)))]
@@ -55,7 +55,7 @@ export function respondingWhenReplicated(
   }
   return handlers.map((handler) => {
     const { api } = handler
-    if (!OF_GROUPS.has(api) && !OF_TRANSACTIONS.has(api)) return handler
+    if (!GROUP_APIS.has(api) && !TRANSACTION_APIS.has(api)) return handler
     return {
       ...handler,
       // This is not an async function, which would keep the request in memory while a group member waits for a
@@ -64,7 +64,7 @@ export function respondingWhenReplicated(
         let ids: readonly string[] = []
         let before: readonly Partition[] = []
         const answering = handler.handle(reader, context, correlationId, (body) => {
-          ids = (OF_GROUPS.has(api) ? groupsOf : transactionalIdsOf)(body as CoordinatorRequest)
+          ids = (GROUP_APIS.has(api) ? groupIdsOf : transactionalIdsOf)(body as CoordinatorRequest)
           before = partitionsOf(api, ids)
         })
         return Promise.resolve(answering).then(async (answer) => {
@@ -99,7 +99,7 @@ interface CoordinatorRequest {
  * commits, but it is also the value of `groupId` in versions that use `groups`, so `groups` is
  * checked first.
  */
-export function groupsOf({
+export function groupIdsOf({
   groupId,
   groupsNames = [],
   groups = [],
@@ -127,12 +127,12 @@ function transactionalIdsOf(request: CoordinatorRequest): string[] {
 export async function areReplicated(
   replicas: ReplicaManager,
   partitions: readonly Partition[],
-  hurry?: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<boolean> {
   const appends = partitions
     .map((partition) => ({ partition, endOffset: partition.log.logEndOffset }))
     .filter(({ partition, endOffset }) => partition.log.highWatermark < endOffset)
   if (appends.length === 0) return true
-  const errors = await whenReplicated(replicas, appends, REPLICATION_MS, hurry)
+  const errors = await whenReplicated(replicas, appends, REPLICATION_MS, signal)
   return errors.every((error) => error === 'NONE')
 }

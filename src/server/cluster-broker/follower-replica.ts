@@ -1,6 +1,6 @@
 import { refusal } from '../../client/refusal.ts'
 import {
-  type CopyOptions,
+  type PartitionCopyOptions,
   type LeaderRange,
   PartitionCopy,
 } from '../../client/replica-fetcher/partition-copy.ts'
@@ -12,7 +12,7 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
-export interface FollowerReplicaOptions extends CopyOptions {
+export interface FollowerReplicaOptions extends PartitionCopyOptions {
   /** Called when the disk of the replica has failed. */
   readonly onFatal: (error: unknown) => void
   readonly onHighWatermark: () => void
@@ -47,9 +47,9 @@ export class FollowerReplica extends PartitionCopy {
     this.#options = options
   }
 
-  override take(data: PartitionData): number {
+  override applyResponse(data: PartitionData): number {
     return this.#onDisk(() => {
-      const bytes = super.take(data)
+      const bytes = super.applyResponse(data)
       const { log } = this
       // The records left after a truncation may still differ from the leader's, so its high
       // watermark does not apply yet.

@@ -19,9 +19,9 @@ import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { type Forward, forwardedAlterationHandlers } from '../handlers/forwarded-alterations.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
-import type { Answer } from '../network/connection.ts'
+import type { RequestOutcome } from '../network/connection.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
@@ -65,7 +65,7 @@ const PRINCIPAL_VERSION = 0
 export function forwardingHandlers(
   channel: ControllerChannel,
   image: () => MetadataImage,
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
 ): ApiHandler[] {
   // Clients are not offered a version that the controllers would reject.
   const lastVersion = (api: Api): number =>
@@ -73,13 +73,13 @@ export function forwardingHandlers(
   let waitingBytes = 0
   const forward: Forward = (context, frame) => sendToControllers(channel, context, frame)
   const handlers = [
-    ...FORWARDED.map((api) => unreadHandler(api, withinBudget(channel))),
+    ...FORWARDED.map((api) => passThroughHandler(api, withinBudget(channel))),
     ...forwardedAlterationHandlers(image, listeners, forward),
   ]
   return handlers.map((handler) => ({
     ...handler,
     versions: [handler.api.advertised[0], lastVersion(handler.api)],
-    handle: async (reader, context, ...rest): Promise<Answer> => {
+    handle: async (reader, context, ...rest): Promise<RequestOutcome> => {
       const { api, requestBytes } = context
       if (requestBytes > MAX_FORWARDED_BYTES) {
         throw new KafkatsError(
@@ -105,7 +105,7 @@ export function forwardingHandlers(
 }
 
 /** Forwards a request and its response byte for byte. */
-function unreadHandler(api: Api, forward: Forward): ApiHandler {
+function passThroughHandler(api: Api, forward: Forward): ApiHandler {
   return {
     api,
     writes: false,
@@ -114,7 +114,7 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
     keepsNoBytes: true,
     versions: api.advertised,
     read: () => undefined,
-    handle: async (reader, context, correlationId): Promise<Answer> => {
+    handle: async (reader, context, correlationId): Promise<RequestOutcome> => {
       const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
       const answer = await forward(context, frame)
       if (answer === undefined) return 'close'
@@ -131,14 +131,14 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
  * have paused the lane itself.
  */
 function withinBudget(channel: ControllerChannel): Forward {
-  const places = new Map<Lane, Semaphore>()
+  const slotsByLane = new Map<Lane, Semaphore>()
   return async (context, frame) => {
     const { connection, requestBytes } = context
     const { signal } = connection
     const { lane } = context.schedule
     const until = performance.now() + FORWARDING_MS
-    const lock = places.get(lane) ?? new Semaphore(QUEUED_PER_LANE)
-    places.set(lane, lock)
+    const lock = slotsByLane.get(lane) ?? new Semaphore(QUEUED_PER_LANE)
+    slotsByLane.set(lane, lock)
     connection.releaseFrame(requestBytes)
     await lock.acquire(false, signal)
     try {
@@ -162,8 +162,8 @@ async function sendToControllers(
   // From here on, a client that disconnects frees its connection and its request memory at once.
   connection.releaseFrame(requestBytes)
   const { errorCode, responseData } = await channel.send(ENVELOPE, envelopeOf(context, frame), {
-    isElsewhere: isNotController,
-    isOfClient: true,
+    isFromInactiveController: isNotController,
+    isForwarded: true,
     giveUpMs,
     signal: connection.signal,
   })

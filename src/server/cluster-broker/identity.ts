@@ -5,7 +5,7 @@
 import { join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { UNKNOWN_DIRECTORIES } from '../../internal-topics/metadata/directory-ids.ts'
-import { METADATA_TOPIC, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_TOPIC, METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -18,7 +18,7 @@ import {
   diskFileSystem as disk,
   META_PROPERTIES_NAME,
   readMetaProperties,
-  readRootCheckpoint,
+  readLogDirCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 import type { ControllerChannel } from './controller-channel.ts'
@@ -42,8 +42,8 @@ export type IdentifiedDirectory = BrokerIdentity & { readonly path: string }
  * Reads which cluster and node a log directory belongs to, and changes nothing.
  * @throws InvalidArgumentError if it belongs to another cluster or node, or to a standalone broker
  */
-function identityOf(root: string, clusterId: string, nodeId: number): BrokerIdentity {
-  const path = join(root, META_PROPERTIES_NAME)
+function identityOf(logDir: string, clusterId: string, nodeId: number): BrokerIdentity {
+  const path = join(logDir, META_PROPERTIES_NAME)
   if (!disk.exists(path)) return { clusterId, nodeId, directoryId: randomUuid(), isNew: true }
   const own = readMetaProperties(disk, path)
   const fault =
@@ -53,14 +53,14 @@ function identityOf(root: string, clusterId: string, nodeId: number): BrokerIden
         ? `node ${own.nodeId ?? '(none)'}, not to node ${nodeId}`
         : undefined
   if (fault !== undefined) {
-    throw new InvalidArgumentError(`${root} belongs to ${fault}`, {
+    throw new InvalidArgumentError(`${logDir} belongs to ${fault}`, {
       file: path,
       hint: 'choose the directory and the --node-id that belong together, or a new directory',
     })
   }
-  const quorum = join(root, METADATA_FOLDER, QUORUM_STATE_NAME)
+  const quorum = join(logDir, METADATA_DIR_NAME, QUORUM_STATE_NAME)
   if (disk.exists(quorum) && readQuorumState(disk, quorum).voters.includes(nodeId)) {
-    throw new InvalidArgumentError(`${root} belongs to a node that was its own controller`, {
+    throw new InvalidArgumentError(`${logDir} belongs to a node that was its own controller`, {
       file: quorum,
       hint: 'choose a new directory; "kafkats copy" brings records to the cluster',
     })
@@ -74,11 +74,11 @@ function identityOf(root: string, clusterId: string, nodeId: number): BrokerIden
  * @throws InvalidArgumentError also if a directory is named twice, or is a copy of another
  */
 export function identitiesOf(
-  roots: readonly string[],
+  logDirs: readonly string[],
   clusterId: string,
   nodeId: number,
 ): readonly IdentifiedDirectory[] {
-  const all = roots.map((path) => ({ path, ...identityOf(path, clusterId, nodeId) }))
+  const all = logDirs.map((path) => ({ path, ...identityOf(path, clusterId, nodeId) }))
   for (const [i, { path, directoryId }] of all.entries()) {
     if (all.slice(0, i).some((each) => resolve(each.path) === resolve(path))) {
       throw new InvalidArgumentError(`the log directory ${path} is named twice`, { file: path })
@@ -100,17 +100,20 @@ export function identitiesOf(
  * that is missing
  */
 export function refuseMissingDisk(
-  roots: readonly IdentifiedDirectory[],
+  logDirs: readonly IdentifiedDirectory[],
   { brokers, partitions }: ClusterImage,
 ): void {
   const isFormatted = ({ path }: IdentifiedDirectory): boolean =>
     disk.exists(join(path, META_PROPERTIES_NAME))
-  const [blank, formatted] = [roots.find((root) => !isFormatted(root)), roots.find(isFormatted)]
+  const [blank, formatted] = [
+    logDirs.find((logDir) => !isFormatted(logDir)),
+    logDirs.find(isFormatted),
+  ]
   if (blank === undefined || formatted === undefined) return
   const known = new Set([
     undefined,
     ...UNKNOWN_DIRECTORIES,
-    ...roots.map((root) => root.directoryId),
+    ...logDirs.map((logDir) => logDir.directoryId),
   ])
   const { nodeId, path } = blank
   // The registration no longer lists directories that have failed, but the partitions still name them.
@@ -134,19 +137,19 @@ export function refuseMissingDisk(
  * The broker epoch of the last clean shutdown; −1 after a crash, if the log directories disagree, or if a
  * partition's directory is gone.
  */
-export function stoppedEpoch(roots: readonly string[]): bigint {
-  const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
+export function cleanShutdownEpoch(logDirs: readonly string[]): bigint {
+  const [epoch = -1n, ...others] = new Set(logDirs.map(cleanShutdownEpochIn))
   // After a partition's directory has been lost, a clean epoch would let the controllers elect the
   // empty replica, and the others would truncate their logs.
-  const hasAll = (root: string): boolean =>
-    [...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
-      [root, ...roots].some((each) => disk.exists(join(each, name))),
+  const hasAll = (logDir: string): boolean =>
+    [...readLogDirCheckpoint(disk, logDir, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
+      [logDir, ...logDirs].some((each) => disk.exists(join(each, name))),
     )
-  return others.length === 0 && epoch !== -1n && roots.every(hasAll) ? epoch : -1n
+  return others.length === 0 && epoch !== -1n && logDirs.every(hasAll) ? epoch : -1n
 }
 
-function stoppedEpochIn(root: string): bigint {
-  const path = join(root, CLEAN_SHUTDOWN_NAME)
+function cleanShutdownEpochIn(logDir: string): bigint {
+  const path = join(logDir, CLEAN_SHUTDOWN_NAME)
   if (!disk.exists(path)) return -1n
   const epoch = /"brokerEpoch":(-?\d{1,19})\b/.exec(disk.readFile(path, 4096).toString())?.[1]
   return BigInt(epoch ?? -1)
@@ -173,7 +176,8 @@ export async function refuseControllersId(
     DESCRIBE_QUORUM,
     { topics: [METADATA_PARTITION] },
     {
-      isElsewhere: (each) => partitionOf(each)?.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
+      isFromInactiveController: (each) =>
+        partitionOf(each)?.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
       giveUpMs,
     },
   )

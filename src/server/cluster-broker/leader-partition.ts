@@ -97,7 +97,7 @@ export class LeaderPartition implements Followers {
     this.#state = state
     this.#epochStart = log.logEndOffset
     log.assignEpochStartOffset(state.leaderEpoch, this.#epochStart)
-    this.#keepFollowers()
+    this.#syncFollowers()
     this.#raiseHighWatermark()
   }
 
@@ -111,7 +111,7 @@ export class LeaderPartition implements Followers {
 
   /** Applies a change within the same leader epoch, unless the response to AlterPartition has already brought it. */
   update(state: PartitionState): void {
-    if (state.partitionEpoch > this.#state.partitionEpoch) this.#become(state)
+    if (state.partitionEpoch > this.#state.partitionEpoch) this.#applyState(state)
   }
 
   /** Ends this leader epoch. Late fetches and responses from the controllers must no longer move the high watermark. */
@@ -120,15 +120,15 @@ export class LeaderPartition implements Followers {
     this.#proposed = undefined
   }
 
-  #become(state: PartitionState): void {
+  #applyState(state: PartitionState): void {
     this.#state = state
     this.#proposed = undefined
-    this.#keepFollowers()
+    this.#syncFollowers()
     this.#raiseHighWatermark()
     this.#options.onProgress()
   }
 
-  #keepFollowers(): void {
+  #syncFollowers(): void {
     const { nodeId, now } = this.#options
     const { replicas, isr } = this.#state
     for (const id of this.#followers.keys()) if (!replicas.includes(id)) this.#followers.delete(id)
@@ -145,11 +145,11 @@ export class LeaderPartition implements Followers {
     }
   }
 
-  get areEnough(): boolean {
-    return this.#state.isr.length >= this.leastInSync
+  get hasMinIsr(): boolean {
+    return this.#state.isr.length >= this.effectiveMinIsr
   }
 
-  get isOneBehind(): boolean {
+  get hasLaggingFollower(): boolean {
     const since = this.#options.now() - BEHIND_MS
     return this.#state.isr.some((id) => {
       const follower = this.#followers.get(id)
@@ -158,11 +158,11 @@ export class LeaderPartition implements Followers {
   }
 
   /** The effective `min.insync.replicas`, which is never more than the number of replicas. */
-  get leastInSync(): number {
+  get effectiveMinIsr(): number {
     return Math.min(this.#options.minInsyncReplicas(), this.#state.replicas.length)
   }
 
-  get knowHighWatermark(): boolean {
+  get isHighWatermarkKnown(): boolean {
     return this.log.highWatermark >= this.#epochStart
   }
 
@@ -177,11 +177,13 @@ export class LeaderPartition implements Followers {
 
   replicationOf(offset: bigint): ErrorName | undefined {
     if (this.log.highWatermark < offset) return undefined
-    return this.#counted.size >= this.leastInSync ? 'NONE' : 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
+    return this.#maximalIsr.size >= this.effectiveMinIsr
+      ? 'NONE'
+      : 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
   }
 
   /** The replicas that an acknowledged record must be on. */
-  get #counted(): ReadonlySet<number> {
+  get #maximalIsr(): ReadonlySet<number> {
     return new Set([...this.#state.isr, ...(this.#proposed ?? [])])
   }
 
@@ -224,7 +226,7 @@ export class LeaderPartition implements Followers {
    *
    * Kafka: common/replica/RackAwareReplicaSelector.java; ReplicaManager.findPreferredReadReplica
    */
-  nearestTo(rackId: string, fetchOffset: bigint): number | undefined {
+  preferredReadReplica(rackId: string, fetchOffset: bigint): number | undefined {
     const { nodeId, rackOf } = this.#options
     if (rackOf === undefined || rackId === '' || rackOf(nodeId) === rackId) return undefined
     const near = [...this.#followers].filter(
@@ -298,7 +300,7 @@ export class LeaderPartition implements Followers {
       const hasGrown = this.#proposed.length > this.#state.isr.length
       this.#options.onAccepted?.(hasGrown ? 'expand' : 'shrink')
     }
-    this.#become({ ...this.#state, ...changed })
+    this.#applyState({ ...this.#state, ...changed })
   }
 
   /**
@@ -315,14 +317,14 @@ export class LeaderPartition implements Followers {
    */
   #raiseHighWatermark(): boolean {
     const { log } = this
-    if (this.#hasResigned || !this.areEnough) return false
-    const counted = this.#counted
+    if (this.#hasResigned || !this.hasMinIsr) return false
+    const maximalIsr = this.#maximalIsr
     let lowest = log.logEndOffset
     for (const [id, { logEndOffset }] of this.#followers) {
       // A follower that is about to join the ISR is waited for too. Otherwise it could never reach the high
       // watermark.
       const isWaitedFor =
-        counted.has(id) || (this.#isCaughtUp(id) && this.#options.epochOf(id) !== undefined)
+        maximalIsr.has(id) || (this.#isCaughtUp(id) && this.#options.epochOf(id) !== undefined)
       if (isWaitedFor && logEndOffset < lowest) lowest = logEndOffset
     }
     if (lowest <= log.highWatermark) return false

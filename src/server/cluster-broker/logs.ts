@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { backUpLosses, ensureRoomFor, lossText, shortenedText } from '../start/keep.ts'
+import { backUpLosses, ensureRoomForLossBackups, lossText, shortenedText } from '../start/keep.ts'
 import { planRecovery } from '../start/plan.ts'
 import {
   diskFileSystem,
@@ -51,7 +51,7 @@ export function openLogs(
   }
   const permit = permitFor(trial, options)
   const knownOffline = new Map(plans.flatMap(({ offline }) => [...offline]))
-  if (backup) for (const { path, losses } of plans) ensureRoomFor(path, losses)
+  if (backup) for (const { path, losses } of plans) ensureRoomForLossBackups(path, losses)
   const losses = plans.flatMap(({ path, losses, shortened }) => {
     const kept = backUpLosses(path, backup ? losses : [])
     return [

@@ -16,11 +16,11 @@ import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { type Places, type WriteMarkers } from '../transactions/markers.ts'
+import { type MarkerPartitions, type WriteMarkers } from '../transactions/markers.ts'
 import { areReplicated } from './coordinator-responses.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
 import type { BrokerConnections } from './broker-connections.ts'
-import { type ClusterImage, partitionsOf } from './metadata.ts'
+import { type ClusterImage, partitionStatesOf } from './metadata.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 /**
@@ -37,8 +37,8 @@ const MAX_WAITING = 100_000
 const FEW_PARTITIONS = 8
 
 /** The partitions of a transaction that one broker leads, with their indexes in the transaction's list. */
-interface Led {
-  readonly places: Places[number][]
+interface LeaderShare {
+  readonly places: MarkerPartitions[number][]
   readonly indexes: number[]
 }
 /** The error of each partition, by `partitionKey`. */
@@ -80,7 +80,7 @@ export function markersToLeaders(options: {
   })
   const isMisdirected = (leader: number, { topics }: WritableTxnMarker): boolean =>
     topics.some(({ name, partitionIndexes }) =>
-      partitionIndexes.some((index) => partitionsOf(now(), name)[index]?.leader !== leader),
+      partitionIndexes.some((index) => partitionStatesOf(now(), name)[index]?.leader !== leader),
     )
   let waitingCount = 0
   const send = async (
@@ -101,9 +101,9 @@ export function markersToLeaders(options: {
       waitingCount -= length
     }
   }
-  const sendInPieces = async (
+  const sendInChunks = async (
     leader: number,
-    { places, indexes }: Led,
+    { places, indexes }: LeaderShare,
     marker: Marker,
     errors: ErrorName[],
   ): Promise<void> => {
@@ -111,12 +111,12 @@ export function markersToLeaders(options: {
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
       // Chunks for an unreachable leader fail at once, so the loop has to yield.
       if (from > 0) await inLaterTurn(LANES.markers, () => undefined)
-      const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
-      const topics = piece.map(({ topic, partition }) => {
+      const chunk = places.slice(from, from + PARTITIONS_AT_ONCE)
+      const topics = chunk.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
       })
       const response = await send(leader, { ...marker, topics })
-      for (const [i, { topic, partition }] of piece.entries()) {
+      for (const [i, { topic, partition }] of chunk.entries()) {
         const error =
           response?.get(marker.producerId)?.get(partitionKey(topic, partition)) ??
           'LEADER_NOT_AVAILABLE'
@@ -129,16 +129,16 @@ export function markersToLeaders(options: {
 
   const write: WriteMarkers = async ({ transactionalId, clientVersion }, places, marker) => {
     const { replicas } = own()
-    const count = partitionsOf(now(), TRANSACTIONS_TOPIC).length
+    const count = partitionStatesOf(now(), TRANSACTIONS_TOPIC).length
     const index = coordinatorPartition(transactionalId, Math.max(1, count))
     const partition = replicas.partition(TRANSACTIONS_TOPIC, index)
     if (typeof partition === 'string' || !(await areReplicated(replicas, [partition]))) {
       return places.map(() => 'COORDINATOR_NOT_AVAILABLE')
     }
-    const byLeader = new Map<number, Led>()
+    const byLeader = new Map<number, LeaderShare>()
     const errors: ErrorName[] = []
-    const sort = (place: Places[number]): void => {
-      const leader = partitionsOf(now(), place.topic)[place.partition]?.leader
+    const assignToLeader = (place: MarkerPartitions[number]): void => {
+      const leader = partitionStatesOf(now(), place.topic)[place.partition]?.leader
       // A topic that is not in the metadata has been deleted.
       errors.push(leader === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'LEADER_NOT_AVAILABLE')
       if (leader === undefined) return
@@ -147,12 +147,12 @@ export function markersToLeaders(options: {
       led.places.push(place)
       led.indexes.push(errors.length - 1)
     }
-    await runSteps(LANES.markers, eachInSteps(places, sort))
+    await runSteps(LANES.markers, eachInSteps(places, assignToLeader))
     const { outcome, ...known } = marker
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
     await Promise.all(
       Array.from(byLeader, ([leader, led]) =>
-        sendInPieces(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
+        sendInChunks(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
       ),
     )
     return errors

@@ -39,7 +39,7 @@ export interface ClusterImage {
 }
 
 /** The partitions of a topic; none if there is no such topic. */
-export function partitionsOf(
+export function partitionStatesOf(
   { image, partitions }: ClusterImage,
   topic: string,
 ): readonly PartitionState[] {
@@ -51,7 +51,7 @@ export function partitionsOf(
  * @param topic the coordinators' internal topic
  */
 export function coordinatorOf(now: ClusterImage, topic: string, key: string): number {
-  const states = partitionsOf(now, topic)
+  const states = partitionStatesOf(now, topic)
   return states[coordinatorPartition(key, Math.max(1, states.length))]?.leader ?? -1
 }
 

@@ -5,7 +5,7 @@ import type { MetadataResponsePartition } from '../../protocol/messages/metadata
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { BrokerNode, Electable, Nodes } from '../nodes.ts'
-import { type ClusterImage, partitionsOf } from './metadata.ts'
+import { type ClusterImage, partitionStatesOf } from './metadata.ts'
 
 /** Where clients and brokers reach a broker; undefined if it has no listener of that name. */
 export function endpointOf(
@@ -44,12 +44,13 @@ export class ClusterNodes implements Nodes {
   }
 
   leaderOf(topic: string, partition: number): { leaderId: number; leaderEpoch: number } {
-    const { leader: leaderId, leaderEpoch } = partitionsOf(this.#now(), topic)[partition] ?? NOBODY
+    const { leader: leaderId, leaderEpoch } =
+      partitionStatesOf(this.#now(), topic)[partition] ?? NO_LEADER_STATE
     return { leaderId, leaderEpoch }
   }
 
   electable(topic: string, partitionIndex: number): Electable {
-    const state = partitionsOf(this.#now(), topic)[partitionIndex]
+    const state = partitionStatesOf(this.#now(), topic)[partitionIndex]
     const { eligibleLeaderReplicas = [], lastKnownElr = [] } = state ?? {}
     return { eligibleLeaderReplicas, lastKnownElr }
   }
@@ -59,8 +60,8 @@ export class ClusterNodes implements Nodes {
     partitionIndex: number,
     _partition: PartitionImage,
   ): MetadataResponsePartition {
-    const state = partitionsOf(this.#now(), topic)[partitionIndex]
-    const { leader, leaderEpoch } = state ?? NOBODY
+    const state = partitionStatesOf(this.#now(), topic)[partitionIndex]
+    const { leader, leaderEpoch } = state ?? NO_LEADER_STATE
     const replicas = state?.replicas ?? []
     const broker = this.#now().brokers.get(leader)
     const isLed = endpointOf(broker, this.#listenerName) !== undefined
@@ -88,4 +89,4 @@ export class ClusterNodes implements Nodes {
   }
 }
 
-const NOBODY = { leader: -1, leaderEpoch: -1 }
+const NO_LEADER_STATE = { leader: -1, leaderEpoch: -1 }

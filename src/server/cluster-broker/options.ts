@@ -1,16 +1,16 @@
 /** The options of a broker that joins a KRaft cluster, and their validation. */
-import { type Credentials, secureContextOf } from '../../client/credentials.ts'
+import { type InterNodeCredentials, secureContextOf } from '../../client/credentials.ts'
 import type { Address } from '../../client/node-connection.ts'
 import type { OpenConnection } from '../../client/open-connection.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import { type AccessOptions, checkAccess, type StoredAccess } from '../security/access.ts'
 import type { ResetOffsets } from '../replicas/reset-offsets.ts'
 import { brokerConfigOf } from '../start/common.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { protectionOf } from './security-protocol.ts'
+import { interBrokerSecurityOf } from './security-protocol.ts'
 
 export interface ClusterBrokerOptions
   extends
@@ -42,16 +42,16 @@ export interface ClusterBrokerOptions
   /** `inter.broker.listener.name`, which all brokers share. By default it is the name of the security protocol. */
   readonly listenerName?: string | undefined
   /** Further listeners, for clients that do not use the inter-broker listener. */
-  readonly clientListeners?: readonly NamedListener[] | undefined
+  readonly clientListeners?: readonly ListenerSpec[] | undefined
   /**
    * Whether only the other brokers of a test cluster use the inter-broker listener. Interceptors
    * and ACLs then do not apply to it, and `Broker.address` is that of the first client listener.
    */
   readonly hidesInterBrokerListener?: boolean | undefined
   /** How the broker authenticates to other brokers. With SASL its own listener requires authentication too. */
-  readonly credentials?: Credentials | undefined
+  readonly credentials?: InterNodeCredentials | undefined
   /** How the broker authenticates to the controllers; `credentials` by default. */
-  readonly controllerCredentials?: Credentials | undefined
+  readonly controllerCredentials?: InterNodeCredentials | undefined
   /** Opens every connection to another node. A test cluster replaces it to cut the network. */
   readonly open?: OpenConnection | undefined
   /**
@@ -87,17 +87,17 @@ export interface BrokerSetup {
   readonly nodeId: number
   readonly dirs: readonly string[]
   /** The inter-broker listener comes first. */
-  readonly listeners: readonly NamedListener[]
+  readonly listeners: readonly ListenerSpec[]
   /** The listeners to which the access options apply: all but a hidden inter-broker listener. */
-  readonly forClients: readonly NamedListener[]
+  readonly forClients: readonly ListenerSpec[]
   /**
    * Checks the access options of the listeners again, together with the settings that the metadata
    * stores, such as the broker's dynamic configs.
    */
   readonly checkAccess: (stored: StoredAccess) => void
   readonly listenerName: string
-  readonly credentials: Credentials
-  readonly controllerCredentials: Credentials
+  readonly credentials: InterNodeCredentials
+  readonly controllerCredentials: InterNodeCredentials
   readonly notice: (text: string, level?: 'info' | 'warn') => void
   /** Returns the function that reports the failures of a task. */
   readonly failed: (task: string) => (error: unknown) => void
@@ -112,13 +112,13 @@ const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSel
  */
 export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
   const { credentials = {}, controllerCredentials = credentials } = options
-  const { protocol, sasl } = protectionOf(options, credentials)
+  const { protocol, sasl } = interBrokerSecurityOf(options, credentials)
   const { host, port, advertised, tls, listenerName = protocol } = options
-  const config = brokerConfigOf(options, { isMember: true })
+  const config = brokerConfigOf(options, { joinsCluster: true })
   checkSelector(config)
   // Parsing certificates blocks the event loop, so it is done while no client waits.
   if (credentials.tlsCa !== undefined) secureContextOf(credentials.tlsCa)
-  const listeners: readonly NamedListener[] = [
+  const listeners: readonly ListenerSpec[] = [
     { host, port, advertised, tls, sasl, name: listenerName },
     ...(options.clientListeners ?? []),
   ]

@@ -63,7 +63,7 @@ export class ProducerIds {
       PRODUCER_IDS,
       this.#identity(),
       {
-        isElsewhere: isNotController,
+        isFromInactiveController: isNotController,
         giveUpMs: TIMEOUT_MS,
       },
     )

@@ -24,12 +24,12 @@ export function* replicationMetrics(
     [
       'underminisrpartitioncount',
       'Led partitions with fewer in-sync replicas than min.insync.replicas.',
-      count(({ areEnough }) => !areEnough),
+      count(({ hasMinIsr }) => !hasMinIsr),
     ],
     [
       'atminisrpartitioncount',
       'Led partitions with just as many in-sync replicas as min.insync.replicas.',
-      count(({ state, leastInSync }) => state.isr.length === leastInSync),
+      count(({ state, effectiveMinIsr }) => state.isr.length === effectiveMinIsr),
     ],
     [
       'reassigningpartitions',

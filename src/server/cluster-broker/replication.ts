@@ -31,7 +31,7 @@ import { clusterCoordinator } from './verification.ts'
  */
 const MARKERS_TIMEOUT_MS = 35_000
 
-interface Parts {
+interface ReplicationParts {
   readonly controllers: Controllers
   readonly lifecycle: BrokerLifecycleManager
   readonly logs: LogDirectories
@@ -50,7 +50,7 @@ export class Replication {
   /** One sentence for each partition directory that the start has renamed as a stray. */
   readonly strays: string[] = []
   readonly #setup: BrokerSetup
-  readonly #parts: Parts
+  readonly #parts: ReplicationParts
   readonly #now: () => ClusterImage
   /**
    * The connections on which transactions are verified with their coordinators. They are separate,
@@ -62,7 +62,7 @@ export class Replication {
   readonly #alterPartitions: AlterPartitionManager
   readonly #assignments: AssignmentsManager
 
-  constructor(setup: BrokerSetup, parts: Parts) {
+  constructor(setup: BrokerSetup, parts: ReplicationParts) {
     const { nodeId, failed } = setup
     const { controllers, lifecycle } = parts
     const { brokerEpoch } = lifecycle
@@ -164,7 +164,7 @@ export class Replication {
       isAlive: options.isAlive,
       onFailure: (task, error) => failed(task)(error),
       onDiskFailure: (error, partition) => this.#diskFailed(error, partition),
-      onPlaced: (assignment) => this.#assignments.report(assignment),
+      onDirectoryMismatch: (assignment) => this.#assignments.report(assignment),
       onStray: (stray) => this.strays.push(strayText(stray)),
       onNotice: notice,
       onPartitionChange: options.onPartitionChange,

@@ -14,12 +14,12 @@ import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import { repeatInBackground, runInBackground } from '../scheduling/background.ts'
-import type { StrayFolder } from '../topics/folders.ts'
+import type { StrayDir } from '../topics/folders.ts'
 import { usableTopicProperties } from '../topics/usable-configs.ts'
 import {
   type LogDirectories,
   type ManagedLog,
-  MAX_FOLDER_NAME_LENGTH,
+  MAX_DIR_NAME_LENGTH,
   type TopicPartition,
 } from '../../storage/index.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -32,7 +32,7 @@ import type { ClusterImage } from './metadata.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
 
 /** The number of unchanged partitions or topics that are checked between two yields. */
-const LOOKS_PER_STEP = 200
+const CHECKS_PER_STEP = 200
 /** How many logs are created before the next change of the metadata is read. Each takes milliseconds. */
 const CREATED_AT_ONCE = 50
 
@@ -53,12 +53,12 @@ export interface RolesOptions {
    */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
   /** Called when a replica is in another log directory than the metadata says. */
-  readonly onPlaced: (assignment: DirectoryAssignment) => void
+  readonly onDirectoryMismatch: (assignment: DirectoryAssignment) => void
   /**
    * Called when the start has renamed a partition directory that the metadata does not assign to
    * this broker.
    */
-  readonly onStray?: ((stray: StrayFolder) => void) | undefined
+  readonly onStray?: ((stray: StrayDir) => void) | undefined
   /** Receives notices on the offsets that a follower has truncated or missed. */
   readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
   /** Receives a line for each change of leader, ISR or replicas after the first image. */
@@ -68,7 +68,7 @@ export interface RolesOptions {
 }
 
 /** A replica that the metadata assigns to this node. */
-interface Assigned {
+interface AssignedReplica {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
@@ -86,11 +86,11 @@ export class Roles {
   readonly #led = new Map<string, LeaderPartition>()
   readonly #followed = new Map<string, FollowerReplica>()
   /** The state of each partition that was last applied. */
-  readonly #applied = new Map<string, Assigned>()
+  readonly #applied = new Map<string, AssignedReplica>()
   #now: ClusterImage
   /** The failing replicas that were already reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
-  #looks = 0
+  #checkCount = 0
   /**
    * The background task that creates the remaining logs of the last image. Replacing it cancels the
    * task.
@@ -105,7 +105,7 @@ export class Roles {
    * Whether a controlled shutdown is under way. Partitions whose ISR the broker has left are then
    * not followed.
    */
-  isLeaving = false
+  isShuttingDown = false
 
   constructor(now: ClusterImage, options: RolesOptions) {
     this.#options = options
@@ -157,7 +157,7 @@ export class Roles {
    */
   *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
     this.#now = now
-    this.#looks = 0
+    this.#checkCount = 0
     this.#creation = undefined
     const assigned = yield* this.#assigned()
     const { logs, offline } = this.#options.logs
@@ -173,17 +173,17 @@ export class Roles {
       yield
     }
     if (hasRemoved && !isFirst)
-      this.#removal = this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
-    const missing = new Map<string, Assigned[]>()
+      this.#removal = this.#options.logs.syncLogDir().catch(this.#options.onDiskFailure)
+    const missing = new Map<string, AssignedReplica[]>()
     for (const [key, replica] of assigned) {
       if (this.#isStepOver()) yield
       const before = this.#applied.get(key)
       const isApplied =
         before?.topicId === replica.topicId &&
         before.state.partitionEpoch === replica.state.partitionEpoch
-      if (isApplied && !this.isLeaving) continue
+      if (isApplied && !this.isShuttingDown) continue
       if (isFirst || logs.has(key) || offline.has(key)) {
-        this.#attempt(key, replica, () => this.#take(key, replica))
+        this.#attempt(key, replica, () => this.#applyRole(key, replica))
         yield
       } else if (missing.has(replica.topic)) missing.get(replica.topic)?.push(replica)
       else missing.set(replica.topic, [replica])
@@ -198,14 +198,14 @@ export class Roles {
    * Creates logs in the background. The next image cancels this, and works out again which logs are
    * missing.
    */
-  #createLater(wanted: readonly Assigned[]): void {
+  #createLater(wanted: readonly AssignedReplica[]): void {
     const steps = (this.#creation = this.#create(wanted))
     runInBackground(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
       (error: unknown) => this.#options.onFailure('new replicas', error),
     )
   }
 
-  *#create(wanted: readonly Assigned[]): Steps<void> {
+  *#create(wanted: readonly AssignedReplica[]): Steps<void> {
     if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
     for (const [i, replica] of wanted.entries()) {
       // Fetching begins for the logs created so far, because producers may be waiting for them.
@@ -214,18 +214,18 @@ export class Roles {
       const prepared = this.#options.logs.prepareCreation(replica)
       // A failure is ignored here, because the creation below runs into it too and reports it.
       if (prepared !== undefined) yield prepared.catch(() => undefined)
-      this.#attempt(key, replica, () => this.#take(key, replica))
+      this.#attempt(key, replica, () => this.#applyRole(key, replica))
       yield
     }
     this.#options.fetchers.refresh()
   }
 
   #isStepOver(): boolean {
-    return ++this.#looks % LOOKS_PER_STEP === 0
+    return ++this.#checkCount % CHECKS_PER_STEP === 0
   }
 
-  *#assigned(): Steps<ReadonlyMap<string, Assigned>> {
-    const found = new Map<string, Assigned>()
+  *#assigned(): Steps<ReadonlyMap<string, AssignedReplica>> {
+    const found = new Map<string, AssignedReplica>()
     const { image, partitions } = this.#now
     for (const { name: topic, topicId } of image.topics.values()) {
       for (const [partition, state] of (partitions.get(topicId) ?? []).entries()) {
@@ -267,10 +267,17 @@ export class Roles {
     const aside = this.#options.logs.setStray(managed)
     const why = 'the metadata does not assign it to this broker'
     const { topicId } = managed
-    this.#options.onStray?.({ name, aside, topicId, why, logStartOffset, logEndOffset })
+    this.#options.onStray?.({
+      name,
+      retiredName: aside,
+      topicId,
+      reason: why,
+      logStartOffset,
+      logEndOffset,
+    })
   }
 
-  #take(key: string, replica: Assigned): void {
+  #applyRole(key: string, replica: AssignedReplica): void {
     const { logs, nodeId, replicas } = this.#options
     const { topic, topicId, partition, state } = replica
     if (logs.offline.has(key)) logs.forgetNamesakes(replica)
@@ -285,7 +292,7 @@ export class Roles {
       logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
     const directoryId = logs.directoryOf(managed)
     if (directoryId !== undefined && directoryId !== known) {
-      this.#options.onPlaced({ topicId, partition, directoryId })
+      this.#options.onDirectoryMismatch({ topicId, partition, directoryId })
     }
     if (state.leader === nodeId) this.#lead(key, replica, managed)
     else this.#follow(key, replica, managed)
@@ -300,7 +307,7 @@ export class Roles {
   /** Returns the reason why this broker cannot serve a replica, or undefined if it can. */
   #obstacleTo(key: string, topic: string): KafkatsError | undefined {
     // The file system's own error would be taken for a failure of the disk.
-    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+    if (key.length > MAX_DIR_NAME_LENGTH) {
       return new InvalidArgumentError(
         `no directory can have this name of ${key.length} characters`,
         {
@@ -316,7 +323,11 @@ export class Roles {
     })
   }
 
-  #lead(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+  #lead(
+    key: string,
+    { topic, topicId, partition, state }: AssignedReplica,
+    { log }: ManagedLog,
+  ): void {
     this.#unfollow(key)
     const known = this.#led.get(key)
     if (known?.log === log && known.leaderEpoch === state.leaderEpoch) {
@@ -361,11 +372,15 @@ export class Roles {
     return broker?.fenced === false ? broker.rack : null
   }
 
-  #follow(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+  #follow(
+    key: string,
+    { topic, topicId, partition, state }: AssignedReplica,
+    { log }: ManagedLog,
+  ): void {
     const { nodeId } = this.#options
     this.#resign(key, { topic, partition })
     // During a controlled shutdown, only partitions whose ISR still includes this broker are followed.
-    if (state.leader < 0 || (this.isLeaving && !state.isr.includes(nodeId))) {
+    if (state.leader < 0 || (this.isShuttingDown && !state.isr.includes(nodeId))) {
       this.#unfollow(key)
       return
     }

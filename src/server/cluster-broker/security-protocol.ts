@@ -1,10 +1,10 @@
-import type { Credentials } from '../../client/credentials.ts'
+import type { InterNodeCredentials } from '../../client/credentials.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { type SecurityProtocol, securityProtocolOf } from '../security/protocol.ts'
 
 /** The security of the inter-broker listener, which is also that of the broker's own connections to the others. */
-export interface Protection {
+export interface InterBrokerSecurity {
   readonly protocol: SecurityProtocol
   /** The users who may authenticate; undefined without SASL. */
   readonly sasl: SaslOptions | undefined
@@ -16,10 +16,10 @@ export interface Protection {
  * requires authentication too.
  * @throws InvalidArgumentError if TLS or SASL is configured for only one of the two directions
  */
-export function protectionOf(
+export function interBrokerSecurityOf(
   listener: { readonly tls?: unknown; readonly sasl?: SaslOptions | undefined },
-  { tlsCa, sasl: own }: Credentials,
-): Protection {
+  { tlsCa, sasl: own }: InterNodeCredentials,
+): InterBrokerSecurity {
   const hasTls = listener.tls !== undefined
   if (hasTls !== (tlsCa !== undefined)) {
     throw new InvalidArgumentError(
@@ -46,7 +46,7 @@ export function protectionOf(
     sasl: {
       ...listener.sasl,
       users: isUnknown
-        ? [...users, { name: own.user, password: own.password, isOfPlain: true }]
+        ? [...users, { name: own.user, password: own.password, isPlainOnly: true }]
         : users,
       allowCleartextPasswords: allowCleartextPasswords || isPlain,
     },

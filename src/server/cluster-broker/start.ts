@@ -5,7 +5,7 @@ import { unusedNotes } from '../config/unused-configs.ts'
 import { apiHandlers } from '../handlers/index.ts'
 import { Interceptors } from '../interceptors/interceptors.ts'
 import type { RequestDispatcher } from '../network/request-dispatcher.ts'
-import { bindListeners, type NamedListener, type PendingListener } from '../pending-listener.ts'
+import { bindListeners, type ListenerSpec, type PendingListener } from '../pending-listener.ts'
 import { DelayedFetch } from '../replicas/delayed-fetch.ts'
 import { SECURITY_PROTOCOLS, securityProtocolOf } from '../security/protocol.ts'
 import type { BrokerServices } from '../services.ts'
@@ -25,7 +25,7 @@ import {
   identitiesOf,
   refuseControllersId,
   refuseMissingDisk,
-  stoppedEpoch,
+  cleanShutdownEpoch,
 } from './identity.ts'
 import { formatNewDirectories, openLogs, refuseDamaged } from './logs.ts'
 import { publishMetadata } from './metadata-publisher.ts'
@@ -134,7 +134,7 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   assert(main !== undefined)
   return Broker.of({
     ...main,
-    moreEntrances: bound,
+    otherListeners: bound,
     services,
     logs,
     interceptors,
@@ -152,7 +152,7 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
       )
     },
     handOver: () => {
-      replication.roles.isLeaving = true
+      replication.roles.isShuttingDown = true
       return lifecycle.controlledShutdown()
     },
     leave: async () => {
@@ -199,7 +199,7 @@ function register(
       securityProtocol: SECURITY_PROTOCOLS[securityProtocolOf(own)],
     })),
     rack: options.rack ?? null,
-    previousBrokerEpoch: stoppedEpoch(dirs),
+    previousBrokerEpoch: cleanShutdownEpoch(dirs),
     heartbeatMs: config.number('broker.heartbeat.interval.ms'),
     registrationMs: config.number('initial.broker.registration.timeout.ms'),
     appliedOffset: () => metadata.lastOffset,
@@ -210,7 +210,7 @@ function register(
 
 function dispatcherOf(
   { options, forClients, listenerName: interBroker }: BrokerSetup,
-  listener: NamedListener,
+  listener: ListenerSpec,
   shared: {
     readonly now: () => ClusterImage
     readonly services: BrokerServices

@@ -11,8 +11,8 @@ import { inLaterTurn } from '../../base/concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import {
-  byTopic,
-  type CoordinatorQuestion,
+  partitionNumbersByTopic,
+  type CoordinatorQuery,
   askOwnCoordinator,
 } from '../transactions/verification.ts'
 import { areReplicated } from './coordinator-responses.ts'
@@ -46,7 +46,7 @@ export function clusterCoordinator(
   now: () => ClusterImage,
   connections: BrokerConnections,
   { replicas, transactions }: Pick<BrokerServices, 'replicas' | 'transactions'>,
-): CoordinatorQuestion {
+): CoordinatorQuery {
   const own = askOwnCoordinator(transactions)
   const remote = remoteCoordinator(connections)
   const waitingBytes = new Map<number, number>()
@@ -80,7 +80,7 @@ export function clusterCoordinator(
  */
 function remoteCoordinator(
   connections: BrokerConnections,
-): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
+): (brokerId: number, ...question: Parameters<CoordinatorQuery>) => Promise<ErrorName[]> {
   const batcher = new RequestBatcher({
     lane: LANES.verification,
     send: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
@@ -105,13 +105,16 @@ function remoteCoordinator(
     const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !adds }
     const errors: ErrorName[] = []
     for (let from = 0; from < partitions.length; from += PARTITIONS_AT_ONCE) {
-      const piece = partitions.slice(from, from + PARTITIONS_AT_ONCE)
-      const topics = Array.from(byTopic(piece), ([name, own]) => ({ name, partitions: [...own] }))
+      const chunk = partitions.slice(from, from + PARTITIONS_AT_ONCE)
+      const topics = Array.from(partitionNumbersByTopic(chunk), ([name, own]) => ({
+        name,
+        partitions: [...own],
+      }))
       const response = await batcher.send(brokerId, { ...transaction, topics })
       if (response === undefined) return unavailable(partitions)
       if (typeof response === 'string') return partitions.map(() => response)
       const byPartition = errorsOf(response.get(transactionalId))
-      for (const { key } of piece) errors.push(byPartition.get(key) ?? 'UNKNOWN_SERVER_ERROR')
+      for (const { key } of chunk) errors.push(byPartition.get(key) ?? 'UNKNOWN_SERVER_ERROR')
     }
     return errors
   }

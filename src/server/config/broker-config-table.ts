@@ -70,13 +70,13 @@ function topicDefaults(): [string, BrokerConfigKey][] {
 }
 
 /** The broker-level names of each topic config that has several, in order of precedence. */
-const CHAINS: readonly (readonly string[])[] = [...TOPIC_CONFIGS.values()]
+const SYNONYM_CHAINS: readonly (readonly string[])[] = [...TOPIC_CONFIGS.values()]
   .map(({ synonyms }) => synonyms)
   .filter(({ length }) => length > 1)
 
 /** Returns a setting's name and its synonyms in other units, in order of precedence. */
 export function brokerSynonyms(name: string): readonly string[] {
-  const chain = CHAINS.find((names) => names.includes(name))
+  const chain = SYNONYM_CHAINS.find((names) => names.includes(name))
   return chain === undefined || name === 'log.flush.scheduler.interval.ms' ? [name] : chain
 }
 

@@ -21,18 +21,21 @@ const OTHER_UNITS: Readonly<Record<string, readonly [to: string, factor: bigint]
 }
 
 /** Whether kafkats uses the Kafka broker setting of this name. */
-export function isServed(name: string): boolean {
-  return isBrokerSetting(name) || Object.hasOwn(TOPIC_SYNONYMS, exactName(name))
+export function isSupportedSetting(name: string): boolean {
+  return isBrokerSetting(name) || Object.hasOwn(TOPIC_SYNONYMS, millisecondName(name))
 }
 
 /**
  * Merges two sets of settings. A setting in `stronger` replaces that in `given`, even if they are
  * in different units, such as `log.retention.hours` and `log.retention.ms`.
  */
-export function overridden(given: ConfigProperties, stronger: ConfigProperties): ConfigProperties {
+export function mergeSettings(
+  given: ConfigProperties,
+  stronger: ConfigProperties,
+): ConfigProperties {
   const same = (name: string): string => {
     const isSameUnit = !Object.hasOwn(OTHER_UNITS, name) || OTHER_UNITS[name]?.[1] === 1n
-    return isSameUnit ? name : exactName(name)
+    return isSameUnit ? name : millisecondName(name)
   }
   const replaced = new Set(Object.keys(stronger).map(same))
   const left = Object.entries(given).filter(([name]) => !replaced.has(same(name)))
@@ -40,8 +43,8 @@ export function overridden(given: ConfigProperties, stronger: ConfigProperties):
 }
 
 /** The settings that were altered while the broker ran, under their broker-level names. */
-type Dynamic = ReadonlyMap<string, string>
-const NONE: Dynamic = new Map()
+type DynamicSettings = ReadonlyMap<string, string>
+const NONE: DynamicSettings = new Map()
 
 /**
  * The broker's settings. A dynamic value, which was altered while the broker ran, takes precedence
@@ -64,11 +67,11 @@ export class BrokerConfig {
   /** The topic defaults that follow from `given`, under the topic-level names. */
   readonly #givenDefaults: ConfigProperties
   readonly #ownDefaults: ConfigProperties
-  #dynamic: () => Dynamic = () => NONE
+  #dynamic: () => DynamicSettings = () => NONE
   /** The dynamic settings from which the cached `#defaults` were computed. */
-  #defaultsOf: Dynamic | undefined
+  #defaultsOf: DynamicSettings | undefined
   #defaults: ConfigProperties = {}
-  #maxBatch: { readonly of: Dynamic; readonly bytes: number } | undefined
+  #maxBatch: { readonly of: DynamicSettings; readonly bytes: number } | undefined
 
   /**
    * @param given settings under Kafka's broker-level names
@@ -76,7 +79,7 @@ export class BrokerConfig {
    */
   constructor(given: ConfigProperties = {}, topicDefaults: ConfigProperties = {}) {
     this.given = new Map(Object.entries(given))
-    this.#values = inExactUnits(this.given)
+    this.#values = inMilliseconds(this.given)
     this.#givenDefaults = topicDefaultsIn(this.#values)
     this.#ownDefaults = topicDefaults
   }
@@ -85,7 +88,7 @@ export class BrokerConfig {
    * Sets the source of the dynamic settings. It must return a new map whenever they change, because
    * derived values are cached by the map's identity.
    */
-  useDynamic(dynamic: () => Dynamic): void {
+  useDynamic(dynamic: () => DynamicSettings): void {
     this.#dynamic = dynamic
   }
 
@@ -97,7 +100,7 @@ export class BrokerConfig {
       this.#defaults = {
         ...this.#givenDefaults,
         ...this.#ownDefaults,
-        ...topicDefaultsIn(inExactUnits(dynamic)),
+        ...topicDefaultsIn(inMilliseconds(dynamic)),
       }
     }
     return this.#defaults
@@ -136,7 +139,7 @@ export class BrokerConfig {
     for (const [name, given] of Object.entries({ ...this.#givenDefaults, ...this.#ownDefaults }))
       yield { name, given, actual: this.topicDefaults[name] }
     for (const [name, given] of this.given) {
-      if (isBrokerSetting(name) && !Object.hasOwn(TOPIC_SYNONYMS, exactName(name)))
+      if (isBrokerSetting(name) && !Object.hasOwn(TOPIC_SYNONYMS, millisecondName(name)))
         yield { name, given, actual: this.#text(name) }
     }
   }
@@ -188,7 +191,7 @@ export class BrokerConfig {
   }
 }
 
-function exactName(name: string): string {
+function millisecondName(name: string): string {
   return (Object.hasOwn(OTHER_UNITS, name) ? OTHER_UNITS[name]?.[0] : undefined) ?? name
 }
 
@@ -196,19 +199,19 @@ function exactName(name: string): string {
  * Returns the settings with those in hours or minutes converted to milliseconds, unless the setting
  * in milliseconds is set.
  */
-function inExactUnits(given: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+function inMilliseconds(given: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const values = new Map(given)
   for (const [name, [exact, factor]] of Object.entries(OTHER_UNITS)) {
     const value = given.get(name)
     if (value === undefined || values.has(exact)) continue
-    const converted = inUnits(name, value) * factor
+    const converted = parseInteger(name, value) * factor
     // As in Kafka, any negative retention is unlimited.
     values.set(exact, String(exact === 'log.retention.ms' && converted < 0n ? -1n : converted))
   }
   return values
 }
 
-function inUnits(name: string, value: string): bigint {
+function parseInteger(name: string, value: string): bigint {
   if (/^\s*-?\d+\s*$/.test(value)) return BigInt(value.trim())
   throw new InvalidConfigError(`${name} is ${JSON.stringify(value)}, not an integer`)
 }

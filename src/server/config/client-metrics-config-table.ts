@@ -23,7 +23,7 @@ const MAX_INTERVAL_MS = 3_600_000
  */
 const MAX_PATTERN_LENGTH = 1024
 /** The client attributes that a `match` pattern may test. */
-const MATCHED: readonly string[] = [
+const MATCH_ATTRIBUTES: readonly string[] = [
   ...['client_instance_id', 'client_id', 'client_software_name', 'client_software_version'],
   ...['client_source_address', 'client_source_port'],
 ]
@@ -75,7 +75,8 @@ function isPattern(text: string): boolean {
   // Java's split leaves out empty parts at the end.
   while (parts.at(-1) === '') parts.pop()
   const [name = '', expression, ...rest] = parts
-  if (expression === undefined || rest.length > 0 || !MATCHED.includes(name.trim())) return false
+  if (expression === undefined || rest.length > 0 || !MATCH_ATTRIBUTES.includes(name.trim()))
+    return false
   try {
     new RegExp(expression.trim())
     return true

@@ -17,7 +17,7 @@ import {
  * Validates `share.auto.offset.reset`, and returns Kafka's message if it is invalid. A duration has
  * Java's form of ISO 8601.
  */
-function offsetReset(value: ConfigValue, name: string): string | undefined {
+function checkOffsetReset(value: ConfigValue, name: string): string | undefined {
   const text = String(value)
   if (
     /^(?:earliest|latest|by_duration:P(?=.)(?:\d{1,9}D)?(?:T(?=.)(?:\d{1,9}H)?(?:\d{1,9}M)?(?:\d{1,9}(?:\.\d{1,9})?S)?)?)$/.test(
@@ -29,7 +29,7 @@ function offsetReset(value: ConfigValue, name: string): string | undefined {
   return `Invalid value ${text} for configuration ${name}: Invalid value \`${text}\` for configuration ${name}. The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.`
 }
 
-function deadLetterTopic(value: ConfigValue, name: string): string | undefined {
+function checkDeadLetterTopic(value: ConfigValue, name: string): string | undefined {
   return String(value).startsWith('__')
     ? `${name}: DLQ topic name must not start with '__'`
     : undefined
@@ -59,7 +59,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     {
       type: 'STRING',
       defaultValue: '',
-      check: deadLetterTopic,
+      check: checkDeadLetterTopic,
       since: '4.4',
       documentation: 'Topic for records that a share group gives up.',
     },
@@ -70,7 +70,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     {
       type: 'STRING',
       defaultValue: 'latest',
-      check: offsetReset,
+      check: checkOffsetReset,
       documentation: 'Where a new share group begins to read.',
     },
   ],

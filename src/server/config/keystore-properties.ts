@@ -5,7 +5,7 @@ import { commaList } from '../../base/text/comma-list.ts'
 import type { PropertyReader } from './property-reader.ts'
 
 /** The TLS versions that can be a listener's minimum, oldest first. */
-const OLDEST_TLS = ['TLSv1.2', 'TLSv1.3'] as const
+const TLS_VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const
 
 /**
  * The certificate authorities that a broker trusts, as a PEM file or PEM text. Undefined stands for
@@ -35,7 +35,7 @@ export function keystoreOf(properties: PropertyReader, listener: string): Keysto
   const get = (name: string): string | undefined => properties.ofListener(listener, name)
   const location = get('ssl.keystore.location')
   const passphrase = get('ssl.key.password')
-  needPem('ssl.keystore.type', get('ssl.keystore.type'), location)
+  ensurePem('ssl.keystore.type', get('ssl.keystore.type'), location)
   if (location !== undefined) return { source: { location }, passphrase }
   const certificateChain = get('ssl.keystore.certificate.chain')
   const key = get('ssl.keystore.key')
@@ -56,7 +56,7 @@ export function oldestTlsOf(
   listener: string,
 ): SecureVersion | undefined {
   const enabled = commaList(properties.ofListener(listener, 'ssl.enabled.protocols') ?? '')
-  return OLDEST_TLS.find((each) => enabled.includes(each))
+  return TLS_VERSIONS.find((each) => enabled.includes(each))
 }
 
 /**
@@ -68,11 +68,11 @@ export function truststoreOf(properties: PropertyReader, listener: string): Trus
   const [type, location] = [get('ssl.truststore.type'), get('ssl.truststore.location')]
   const certificates = get('ssl.truststore.certificates')
   if (location === undefined && certificates === undefined) return undefined
-  needPem('ssl.truststore.type', type, location)
+  ensurePem('ssl.truststore.type', type, location)
   return location === undefined ? { certificates: certificates ?? '' } : { location }
 }
 
-function needPem(setting: string, type = 'JKS', location: string | undefined): void {
+function ensurePem(setting: string, type = 'JKS', location: string | undefined): void {
   if (type.toUpperCase() === 'PEM') return
   throw new InvalidConfigError(`${setting} is ${type}, and the broker of kafkats reads only PEM`, {
     file: location,

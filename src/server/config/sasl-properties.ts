@@ -12,7 +12,7 @@ const MECHANISMS: readonly SaslMechanism[] = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-S
 /** Kafka's default mechanism, which kafkats does not support. */
 const DEFAULT_MECHANISM = 'GSSAPI'
 /** The prefix of a JAAS option that gives a PLAIN user's password, as in `user_alice="…"`. */
-const USER = 'user_'
+const USER_PREFIX = 'user_'
 
 /** The credentials with which a broker logs in to another node. */
 export interface Login {
@@ -35,9 +35,13 @@ export function acceptedLogins(properties: PropertyReader, listener: string): Sa
   const hasPlain = mechanisms.includes('PLAIN')
   const options = hasPlain ? optionsOf(properties, listener, 'PLAIN') : []
   const users = [...options]
-    .filter(([name]) => name.startsWith(USER))
-    .map(([name, password]) => ({ name: name.slice(USER.length), password, isOfPlain: true }))
-  return { users, mechanisms, allowCleartextPasswords: hasPlain, isOfFile: true }
+    .filter(([name]) => name.startsWith(USER_PREFIX))
+    .map(([name, password]) => ({
+      name: name.slice(USER_PREFIX.length),
+      password,
+      isPlainOnly: true,
+    }))
+  return { users, mechanisms, allowCleartextPasswords: hasPlain, isFromFile: true }
 }
 
 /**

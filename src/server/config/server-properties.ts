@@ -9,7 +9,7 @@ import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
 import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
-import { isServed, overridden } from './broker-config.ts'
+import { isSupportedSetting, mergeSettings } from './broker-config.ts'
 import {
   type Keystore,
   keystoreOf,
@@ -25,7 +25,7 @@ import {
 } from './listener-properties.ts'
 import { PropertyReader } from './property-reader.ts'
 import { acceptedLogins, type Login, ownLogin } from './sasl-properties.ts'
-import { isKafkas, refuseMisspelt, refuseUnsafe, unusedNotes } from './unused-configs.ts'
+import { isKafkaSetting, refuseMisspelt, refuseUnsafe, unusedNotes } from './unused-configs.ts'
 
 /** The settings of a Kafka `server.properties` file, as far as kafkats supports them. */
 export interface ServerProperties {
@@ -46,7 +46,7 @@ export interface ServerProperties {
    * The settings that `isSupportedSetting` rejects. The start checks that it is safe to run without
    * them.
    */
-  readonly unservedConfig: ReadonlyMap<string, string>
+  readonly unsupportedConfig: ReadonlyMap<string, string>
   /** The keystore of the main listener, if that uses TLS and no certificate is given elsewhere. */
   readonly keystore: Keystore | undefined
   readonly minVersion: SecureVersion | undefined
@@ -58,8 +58,8 @@ export interface ServerProperties {
    * How a broker in a cluster connects to the other brokers and to the controllers. Both are
    * undefined on a single node.
    */
-  readonly toBrokers: Connecting | undefined
-  readonly toControllers: Connecting | undefined
+  readonly toBrokers: OutboundSecurity | undefined
+  readonly toControllers: OutboundSecurity | undefined
   /** Whether the file contains passwords or private keys. */
   readonly hasSecrets: boolean
   /** Notes about the settings and lines that have no effect, one sentence each. */
@@ -73,7 +73,7 @@ export type ClientListenerProperties = Pick<
 >
 
 /** The security settings with which a broker connects to another node. */
-export interface Connecting {
+export interface OutboundSecurity {
   /** The authorities to trust; undefined if the connection does not use TLS. */
   readonly tls: { readonly truststore: Truststore } | undefined
   readonly login: Login | undefined
@@ -125,40 +125,46 @@ export function readServerProperties(
 }
 
 function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): ServerProperties {
-  const values = overridden(inFile, options.given ?? {})
+  const values = mergeSettings(inFile, options.given ?? {})
   refuseMisspelt(Object.keys(values))
   const properties = new PropertyReader(new Map(Object.entries(values)))
-  const isMember = !isOwnController(properties)
+  const joinsCluster = !isOwnController(properties)
   const nodeId = nodeIdOf(properties)
-  const controllers = controllersOf(properties, isMember)
-  const [main, ...others] = listenersOf(properties, isMember)
-  const { listener, keystore, minVersion, sasl } = protectedBy(properties, main, options)
+  const controllers = controllersOf(properties, joinsCluster)
+  const [main, ...others] = listenersOf(properties, joinsCluster)
+  const { listener, keystore, minVersion, sasl } = withListenerSecurity(properties, main, options)
   const clientListeners = others.map((other) =>
-    protectedBy(properties, other, isMember ? {} : options),
+    withListenerSecurity(properties, other, joinsCluster ? {} : options),
   )
-  const toBrokers = isMember
-    ? connecting(properties, listener, 'sasl.mechanism.inter.broker.protocol')
+  const toBrokers = joinsCluster
+    ? outboundSecurityOf(properties, listener, 'sasl.mechanism.inter.broker.protocol')
     : undefined
-  const toControllers = isMember
-    ? connecting(properties, controllerListener(properties), 'sasl.mechanism.controller.protocol')
+  const toControllers = joinsCluster
+    ? outboundSecurityOf(
+        properties,
+        controllerListener(properties),
+        'sasl.mechanism.controller.protocol',
+      )
     : undefined
-  refuseUnsafe(properties, isMember)
+  refuseUnsafe(properties, joinsCluster)
   const logDirs = [properties.list('log.dirs'), properties.list('log.dir')].find(
     ({ length }) => length > 0,
   )
-  if (!isMember) refuseOtherMetadata(properties, logDirs ?? [])
+  if (!joinsCluster) refuseOtherMetadata(properties, logDirs ?? [])
   const rack = properties.get('broker.rack')
   const { unread } = properties
   return {
     nodeId,
-    controllers: isMember ? controllers : undefined,
+    controllers: joinsCluster ? controllers : undefined,
     logDirs: logDirs ?? [],
     listener,
     rack,
     brokerConfig: Object.fromEntries(
-      unread.filter(isServed).map((name) => [name, (values[name] ?? '').trim()]),
+      unread.filter(isSupportedSetting).map((name) => [name, (values[name] ?? '').trim()]),
     ),
-    unservedConfig: new Map(Object.entries(values).filter(([name]) => !isServed(name))),
+    unsupportedConfig: new Map(
+      Object.entries(values).filter(([name]) => !isSupportedSetting(name)),
+    ),
     keystore,
     minVersion,
     sasl,
@@ -166,7 +172,7 @@ function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): 
     toBrokers,
     toControllers,
     hasSecrets: Object.keys(inFile).some((name) => SECRET.test(name)),
-    notes: notesOn(unread.filter((name) => !isServed(name))).map(
+    notes: notesOn(unread.filter((name) => !isSupportedSetting(name))).map(
       (note) => `${options.file}: ${note}`,
     ),
   }
@@ -208,12 +214,12 @@ const ADDRESS = /^(?:\d+@)?\[?(?<host>[^\s/@[\]]+?)\]?:(?<port>\d{1,5})$/
  * Returns the controllers' addresses, from `host:port` of the bootstrap servers or else
  * `id@host:port` of the voters.
  */
-function controllersOf(properties: PropertyReader, isMember: boolean): readonly Endpoint[] {
+function controllersOf(properties: PropertyReader, joinsCluster: boolean): readonly Endpoint[] {
   const [servers, voters] = ['controller.quorum.bootstrap.servers', 'controller.quorum.voters']
   const [bootstrap, quorum] = [properties.list(servers), properties.list(voters)]
   const named = bootstrap.length > 0 ? bootstrap : quorum
-  if (isMember && named.length === 0) throw new InvalidConfigError(`${servers} is missing`)
-  if (!isMember && named.length > 1) {
+  if (joinsCluster && named.length === 0) throw new InvalidConfigError(`${servers} is missing`)
+  if (!joinsCluster && named.length > 1) {
     throw new InvalidConfigError('kafkats cannot be one of several controllers', {
       hint: "set process.roles=broker to join those controllers' cluster as a broker",
     })
@@ -230,7 +236,7 @@ function controllersOf(properties: PropertyReader, isMember: boolean): readonly 
 /** Returns the broker's listeners. In a cluster, the inter-broker listener comes first. */
 function listenersOf(
   properties: PropertyReader,
-  isMember: boolean,
+  joinsCluster: boolean,
 ): readonly [ListenerProperties, ...ListenerProperties[]] {
   const listeners = brokerListeners(properties)
   const [first, ...others] = listeners
@@ -238,17 +244,17 @@ function listenersOf(
     throw new InvalidConfigError("listeners has only the controller's listeners")
   }
   const names = listeners.map(({ name }) => name).join(', ')
-  const between = interBrokerListener(properties)
-  if (!isMember) return [first, ...others]
-  const main = listeners.find(({ name }) => name === between)
+  const interBrokerName = interBrokerListener(properties)
+  if (!joinsCluster) return [first, ...others]
+  const main = listeners.find(({ name }) => name === interBrokerName)
   if (main !== undefined) return [main, ...listeners.filter((each) => each !== main)]
-  throw new InvalidConfigError(`listeners lacks ${between}, the listener between brokers`, {
+  throw new InvalidConfigError(`listeners lacks ${interBrokerName}, the listener between brokers`, {
     hint: `set inter.broker.listener.name to one of these: ${names}`,
   })
 }
 
 /** Reads the TLS and SASL settings of a listener, except those that are given elsewhere. */
-function protectedBy(
+function withListenerSecurity(
   properties: PropertyReader,
   listener: ListenerProperties,
   given: Pick<ServerPropertiesOptions, 'hasTls' | 'hasUsers'>,
@@ -264,11 +270,11 @@ function protectedBy(
   }
 }
 
-function connecting(
+function outboundSecurityOf(
   properties: PropertyReader,
   { name, protocol }: Pick<ListenerProperties, 'name' | 'protocol'>,
   mechanismSetting: string,
-): Connecting {
+): OutboundSecurity {
   return {
     tls: protocol.endsWith('SSL') ? { truststore: truststoreOf(properties, name) } : undefined,
     login: protocol.startsWith('SASL_') ? ownLogin(properties, name, mechanismSetting) : undefined,
@@ -296,7 +302,7 @@ function unknownNote(names: readonly string[]): string[] {
 }
 
 function notesOn(names: readonly string[]): string[] {
-  const others = names.filter((name) => !isKafkas(name))
+  const others = names.filter((name) => !isKafkaSetting(name))
   const strayLines = others.filter((name) => !NAME.test(name)).length
   return [
     ...unusedNotes(names),

@@ -11,13 +11,13 @@ import { readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { TlsIdentity } from '../broker-options.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
-import { isEveryAddress } from '../security/access.ts'
+import { isWildcardAddress } from '../security/access.ts'
 import type { Keystore } from './keystore-properties.ts'
 import type { ListenerProperties } from './listener-properties.ts'
 import type { Login } from './sasl-properties.ts'
 import {
   type ClientListenerProperties,
-  type Connecting,
+  type OutboundSecurity,
   readServerProperties,
   type ServerProperties,
 } from './server-properties.ts'
@@ -30,7 +30,7 @@ export interface NodeCredentials {
 }
 
 /** A listener that other brokers do not use. */
-export interface NamedListener extends Endpoint {
+export interface ClientListenerSettings extends Endpoint {
   readonly name: string
   readonly advertised: Endpoint | undefined
   readonly tls: TlsIdentity | undefined
@@ -49,11 +49,11 @@ export interface BrokerSettings {
   readonly controllers?: readonly Endpoint[] | undefined
   readonly listenerName?: string | undefined
   /** The listeners besides the one at `listen`. */
-  readonly clientListeners?: readonly NamedListener[] | undefined
+  readonly clientListeners?: readonly ClientListenerSettings[] | undefined
   readonly rack?: string | undefined
   readonly brokerConfig: ConfigProperties
   /** The settings in the file that the broker does not support. */
-  readonly unservedConfig?: ReadonlyMap<string, string> | undefined
+  readonly unsupportedConfig?: ReadonlyMap<string, string> | undefined
   readonly allowAnonymous: boolean
   readonly tls?: TlsIdentity | undefined
   readonly sasl?: SaslOptions | undefined
@@ -112,7 +112,7 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
     })),
     rack: found.rack,
     brokerConfig: found.brokerConfig,
-    unservedConfig: found.unservedConfig,
+    unsupportedConfig: found.unsupportedConfig,
     allowAnonymous: given.allowAnonymous,
     ...securityOf(found, found, given),
     credentials: given.credentials ?? credentialsOf(found.toBrokers),
@@ -132,7 +132,7 @@ function securityOf(
   { listener, keystore, minVersion, sasl }: ClientListenerProperties,
   file: ServerProperties,
   given: BrokerSettings,
-): Pick<NamedListener, 'sasl' | 'tls'> {
+): Pick<ClientListenerSettings, 'sasl' | 'tls'> {
   const takesGiven = (layer: 'SASL' | 'SSL'): boolean => {
     if (file.controllers !== undefined) return listener === file.listener
     const needsIt = ({ protocol }: ListenerProperties): boolean => protocol.includes(layer)
@@ -168,7 +168,7 @@ function advertisedAddress(
   file: string,
 ): Endpoint | undefined {
   const named = advertised?.host ?? host
-  if (named !== '' && isEveryAddress(named)) {
+  if (named !== '' && isWildcardAddress(named)) {
     throw new InvalidConfigError(`clients cannot connect to ${named}`, {
       file,
       hint: `set advertised.listeners=${name}://HOST:PORT to the address that clients should connect to`,
@@ -185,7 +185,7 @@ function identityIn({ source, passphrase }: Keystore): TlsIdentity {
   return { passphrase, cert: both, key: both }
 }
 
-function credentialsOf(connecting: Connecting | undefined): NodeCredentials | undefined {
+function credentialsOf(connecting: OutboundSecurity | undefined): NodeCredentials | undefined {
   if (connecting === undefined) return undefined
   const { tls, login: sasl } = connecting
   if (tls === undefined) return { sasl }

@@ -7,7 +7,7 @@ import { InvalidConfigError } from '../../base/errors.ts'
 import { editDistance } from '../../base/text/edit-distance.ts'
 import { baseName, brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { NEWEST_LEVEL } from '../../internal-topics/metadata/releases.ts'
-import { isServed } from './broker-config.ts'
+import { isSupportedSetting } from './broker-config.ts'
 import { BROKER_SETTINGS } from './broker-settings.ts'
 import { PropertyReader } from './property-reader.ts'
 
@@ -53,7 +53,7 @@ const MAX_TYPOS = 3
 const MAX_TYPOS_IN_FILE = 2
 
 /** Whether Kafka's brokers have a setting of this name, with or without a listener's prefix. */
-export function isKafkas(name: string): boolean {
+export function isKafkaSetting(name: string): boolean {
   const settings = brokerSettingsAt(NEWEST_LEVEL)
   const base = baseName(name)
   // A listener can have settings for each mechanism of SASL.
@@ -65,8 +65,8 @@ export function isKafkas(name: string): boolean {
  * @param joinsCluster whether the broker joins a cluster, whose controllers have their own configs
  * @throws InvalidConfigError
  */
-export function refuseUnsafe(properties: PropertyReader, isMember: boolean): void {
-  const refused = isMember ? REFUSED : { ...REFUSED, ...REFUSED_OF_CONTROLLERS }
+export function refuseUnsafe(properties: PropertyReader, joinsCluster: boolean): void {
+  const refused = joinsCluster ? REFUSED : { ...REFUSED, ...REFUSED_OF_CONTROLLERS }
   for (const [name, [reason, harmless]] of Object.entries(refused)) {
     const value = properties.get(name)
     if (value === undefined || value.toLowerCase() === harmless) continue
@@ -81,12 +81,12 @@ export function refuseUnsafe(properties: PropertyReader, isMember: boolean): voi
  * @throws InvalidConfigError for a config that Kafka does not have, or that would be unsafe to
  * ignore
  */
-export function checkUnused(given: ReadonlyMap<string, string>, isMember: boolean): void {
+export function checkUnused(given: ReadonlyMap<string, string>, joinsCluster: boolean): void {
   const properties = new PropertyReader(given)
-  refuseUnsafe(properties, isMember)
+  refuseUnsafe(properties, joinsCluster)
   for (const name of given.keys()) {
-    if (isServed(name)) continue
-    if (!isKafkas(name)) {
+    if (isSupportedSetting(name)) continue
+    if (!isKafkaSetting(name)) {
       throw new InvalidConfigError(`kafkats does not know the broker config ${name}`, {
         hint: hintForUnknown(name),
       })
@@ -105,7 +105,7 @@ export function checkUnused(given: ReadonlyMap<string, string>, isMember: boolea
  * Returns a note that lists the Kafka settings among `names` that have no effect, if there are any.
  */
 export function unusedNotes(names: Iterable<string>): string[] {
-  const unused = [...names].filter((name) => !isServed(name) && isKafkas(name))
+  const unused = [...names].filter((name) => !isSupportedSetting(name) && isKafkaSetting(name))
   return unused.length > 0 ? [`these configs have no effect in kafkats: ${unused.join(', ')}`] : []
 }
 
@@ -116,7 +116,10 @@ export function unusedNotes(names: Iterable<string>): string[] {
  */
 export function refuseMisspelt(names: readonly string[]): void {
   for (const name of names) {
-    const meant = isServed(name) || isKafkas(name) ? undefined : findMeant(name, MAX_TYPOS_IN_FILE)
+    const meant =
+      isSupportedSetting(name) || isKafkaSetting(name)
+        ? undefined
+        : findNearestSetting(name, MAX_TYPOS_IN_FILE)
     if (meant === undefined) continue
     throw new InvalidConfigError(`kafkats does not know the broker config ${name}`, {
       hint: `did you mean ${meant}?`,
@@ -125,7 +128,7 @@ export function refuseMisspelt(names: readonly string[]): void {
 }
 
 function hintForUnknown(name: string): string {
-  const meant = findMeant(name, MAX_TYPOS)
+  const meant = findNearestSetting(name, MAX_TYPOS)
   return meant === undefined ? 'docs/serve-settings.md lists the configs' : `did you mean ${meant}?`
 }
 
@@ -133,7 +136,7 @@ function hintForUnknown(name: string): string {
  * Returns the nearest known name within `maxTypos` edits, which may have the prefix of a listener
  * or of its SASL mechanism. Case and invisible characters are ignored.
  */
-function findMeant(name: string, maxTypos: number): string | undefined {
+function findNearestSetting(name: string, maxTypos: number): string | undefined {
   const typed = name.replace(/[^!-~]/g, '').toLowerCase()
   const parts = typed.split('.').slice(2)
   const prefixes = [1, 2]

@@ -26,7 +26,7 @@ export interface SessionOptions {
 /** The state of a broker according to its heartbeats. */
 interface Session {
   /** The time at which the broker last sent a heartbeat, or was last known to be alive. */
-  heardAt: number
+  lastContactAt: number
   readonly metadataOffset: bigint
   /**
    * The offset of the last record of the broker's controlled shutdown, if that has begun. The other
@@ -51,20 +51,20 @@ export class ClusterControl {
   readonly #brokers: ReadonlyMap<number, RegisterBrokerRecord>
   readonly #replication: ReplicationControl
   readonly #options: SessionOptions
-  readonly #say: (text: string) => void
+  readonly #onLog: (text: string) => void
   readonly #sessions = new Map<number, Session>()
 
   constructor(
     log: ControllerLog,
     replication: ReplicationControl,
     options: SessionOptions,
-    say: (text: string) => void,
+    onLog: (text: string) => void,
   ) {
     this.#log = log
     this.#brokers = log.state.brokers
     this.#replication = replication
     this.#options = options
-    this.#say = say
+    this.#onLog = onLog
     // The brokers of an earlier run ended with it, so their registered addresses are stale.
     for (const broker of [...this.#brokers.values()]) this.#fence(broker, 'the cluster restarts')
   }
@@ -86,7 +86,7 @@ export class ClusterControl {
     const fault = this.#registrationFault(request)
     if (fault !== undefined) return fault
     const wasClean = known === undefined || known.brokerEpoch === request.previousBrokerEpoch
-    this.#say(`broker ${brokerId} registers${wasClean ? '' : ' after an unclean shutdown'}`)
+    this.#onLog(`broker ${brokerId} registers${wasClean ? '' : ' after an unclean shutdown'}`)
     const hasCrashed = !wasClean && this.#replication.hasElr
     this.#log.write(this.#replication.removeBroker(brokerId, { hasCrashed }))
     const brokerEpoch = this.#log.endOffset
@@ -144,14 +144,18 @@ export class ClusterControl {
     } else if (shutdownOffset !== undefined) {
       shouldShutDown = !this.#leadsAny(brokerId) && this.#haveAllSeen(shutdownOffset)
     } else if (wantShutDown && !wantFence && this.#leadsAny(brokerId)) {
-      this.#say(`broker ${brokerId} begins a controlled shutdown`)
+      this.#onLog(`broker ${brokerId} begins a controlled shutdown`)
       const begun = registrationChange(broker, { inControlledShutdown: 1 })
       this.#log.write([begun, ...this.#replication.removeBroker(brokerId)])
       shutdownOffset = this.#log.endOffset - 1n
     } else if (wantShutDown) shouldShutDown = true
     else if (wantFence) this.#fence(broker, 'it has asked for that')
     if (shouldShutDown) this.#fence(broker, 'it shuts down')
-    this.#sessions.set(brokerId, { heardAt: performance.now(), metadataOffset, shutdownOffset })
+    this.#sessions.set(brokerId, {
+      lastContactAt: performance.now(),
+      metadataOffset,
+      shutdownOffset,
+    })
     return { isCaughtUp, isFenced: this.#brokers.get(brokerId)?.fenced ?? true, shouldShutDown }
   }
 
@@ -159,7 +163,7 @@ export class ClusterControl {
   fenceExpired(): void {
     for (const broker of [...this.#brokers.values()]) {
       const session = this.#sessions.get(broker.brokerId)
-      if (session && this.#isAlive(broker) === true) session.heardAt = performance.now()
+      if (session && this.#isAlive(broker) === true) session.lastContactAt = performance.now()
       if (!this.#hasExpired(broker)) continue
       this.#fence(broker, `it has sent no heartbeat for ${this.#options.sessionTimeoutMs} ms`)
     }
@@ -191,18 +195,18 @@ export class ClusterControl {
   #hasExpired(broker: RegisterBrokerRecord): boolean {
     const session = this.#sessions.get(broker.brokerId)
     if (session === undefined || this.#isAlive(broker) === true) return false
-    return performance.now() - session.heardAt > this.#options.sessionTimeoutMs
+    return performance.now() - session.lastContactAt > this.#options.sessionTimeoutMs
   }
 
   #fence(broker: RegisterBrokerRecord, reason: string): void {
     if (broker.fenced) return
-    this.#say(`broker ${broker.brokerId} is fenced, because ${reason}`)
+    this.#onLog(`broker ${broker.brokerId} is fenced, because ${reason}`)
     const elections = this.#replication.removeBroker(broker.brokerId)
     this.#log.write([...elections, registrationChange(broker, { fenced: 1 })])
   }
 
   #unfence(broker: RegisterBrokerRecord): void {
-    this.#say(`broker ${broker.brokerId} is unfenced`)
+    this.#onLog(`broker ${broker.brokerId} is unfenced`)
     const elections = this.#replication.electMissingLeaders(broker.brokerId)
     this.#log.write([registrationChange(broker, { fenced: -1 }), ...elections])
   }
@@ -210,7 +214,7 @@ export class ClusterControl {
   #failDirectories(broker: RegisterBrokerRecord, offline: readonly string[]): void {
     const directories = broker.logDirs.filter((id) => offline.includes(id))
     if (directories.length === 0) return
-    this.#say(`broker ${broker.brokerId} has lost the log directory ${directories.join(', ')}`)
+    this.#onLog(`broker ${broker.brokerId} has lost the log directory ${directories.join(', ')}`)
     this.#log.write([
       ...this.#replication.removeBroker(broker.brokerId, { directories }),
       registrationChange(broker, { logDirs: broker.logDirs.filter((id) => !offline.includes(id)) }),

@@ -134,7 +134,7 @@ export class Controller implements Controls {
     const { config } = this.#options
     const metadata = new ControllerMetadataStore(this, nodeId)
     // The controller has no partitions. Brokers change their logs when they see its records.
-    const logs = { updateConfig: () => undefined, syncRoot: () => Promise.resolve() }
+    const logs = { updateConfig: () => undefined, syncLogDir: () => Promise.resolve() }
     return {
       config,
       metadata,

@@ -11,7 +11,7 @@ import { ENVELOPE_RESPONSE } from '../../protocol/messages/envelope-response.ts'
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incremental-alter-configs-request.ts'
 import { ProtocolReader } from '../../protocol/reader.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
-import type { Answer } from '../network/connection.ts'
+import type { RequestOutcome } from '../network/connection.ts'
 import { ALL_RIGHTS, type Authorizer } from '../security/authorizer.ts'
 import { CONTROLLER_ID } from './metadata-log.ts'
 
@@ -81,7 +81,7 @@ function addressOf(bytes: Buffer): string {
 }
 
 /** Returns the bytes of a response without its size prefix. */
-function bytesOf({ parts, tail }: Exclude<Answer, string>): Buffer {
+function bytesOf({ parts, tail }: Exclude<RequestOutcome, string>): Buffer {
   const all = [...parts, ...[...(tail?.pieces ?? [])].flat()].map((part) => {
     assert(ArrayBuffer.isView(part), 'an admin response has no slices of log files')
     return part

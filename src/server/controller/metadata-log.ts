@@ -16,7 +16,7 @@ import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts
 import { batchesIn } from '../../records/batches.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
 import { nextEpoch, openMetadataLog } from '../metadata/open-log.ts'
-import { writeOf } from '../metadata/write.ts'
+import { buildMetadataWrite } from '../metadata/write.ts'
 import {
   type FileSystem,
   type Log,
@@ -105,7 +105,7 @@ export class ControllerLog {
     const values = records.map((record) => encodeMetadataRecord(record, level))
     const place = { epoch: this.epoch, timestamp: BigInt(wallClockMs()) }
     const { batches } = runToCompletion(
-      writeOf(values, { transaction: 'kafkats', level, ...place }),
+      buildMetadataWrite(values, { transaction: 'kafkats', level, ...place }),
     )
     for (const batch of batches) this.#append(batch)
     this.#images.clear()

@@ -14,7 +14,7 @@ import {
   apiError,
   type ApiError,
   CLUSTER_REFUSED,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
 } from '../replicas/api-error.ts'
 import type { Controls } from './metadata-store.ts'
@@ -81,7 +81,7 @@ function alterReassignments({ replication }: Controls): ApiHandler {
         topic: string,
         { partitionIndex, replicas }: ReassignablePartition,
       ): ApiError => {
-        if (isRefusal(outcome)) return outcome
+        if (isApiFailure(outcome)) return outcome
         const partition = replication.find(topic, partitionIndex)
         if (partition === undefined) return unknownPartition(topic, partitionIndex)
         return replicas === null

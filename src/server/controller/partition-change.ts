@@ -13,7 +13,7 @@ export const RECOVERED = 0
 export const RECOVERING = 1
 const NO_RECOVERY_CHANGE = -1
 
-type Brokers = readonly number[]
+type BrokerIds = readonly number[]
 
 /**
  * `online` keeps a leader that is still valid. `preferred` first tries the first replica. `unclean` is
@@ -23,10 +23,10 @@ export type Election = 'online' | 'preferred' | 'unclean'
 
 /** The change that is wanted for a partition. Omitted fields stay as they are. */
 export interface PartitionTarget {
-  readonly isr?: Brokers
-  readonly replicas?: Brokers
-  readonly addingReplicas?: Brokers
-  readonly removingReplicas?: Brokers
+  readonly isr?: BrokerIds
+  readonly replicas?: BrokerIds
+  readonly addingReplicas?: BrokerIds
+  readonly removingReplicas?: BrokerIds
   readonly leaderRecoveryState?: number
   readonly election?: Election
   /** A broker that has restarted after a crash. It may have lost records, so it is no longer eligible to lead. */
@@ -54,7 +54,7 @@ export type PartitionChange = Omit<PartitionChangeRecord, 'partitionId' | 'topic
  * Kafka: controller/PartitionChangeBuilder.java
  * @returns undefined if nothing changes
  */
-export function changePartition(
+export function buildPartitionChange(
   before: PartitionState,
   target: PartitionTarget,
   rules: ElectionRules,
@@ -73,13 +73,14 @@ export function changePartition(
     leaderRecoveryState = RECOVERING
   } else if (leader !== before.leader && elr.includes(leader)) {
     isr = [leader]
-    elr = without(elr, [leader])
+    elr = withoutBrokers(elr, [leader])
   }
   // Without ELR the last replica stays in the ISR, because nothing else remembers who may lead again.
   if (isr.length === 0 && !rules.hasElr) isr = before.isr
 
   // Naming the leader raises the leader epoch, which also stops the fetches of a removed replica.
-  const hasNewEpoch = leader !== before.leader || without(before.replicas, replicas).length > 0
+  const hasNewEpoch =
+    leader !== before.leader || withoutBrokers(before.replicas, replicas).length > 0
   const directories = replicas.map((id) =>
     id === target.placed?.brokerId
       ? target.placed.directoryId
@@ -97,11 +98,11 @@ export function changePartition(
     eligibleLeaderReplicas: ifChanged(elr, before.eligibleLeaderReplicas),
     lastKnownElr: ifChanged(lastKnownLeader(before, isr, leader), before.lastKnownElr),
   }
-  const hasNews =
+  const hasChanges =
     hasNewEpoch ||
     change.leaderRecoveryState !== NO_RECOVERY_CHANGE ||
     Object.values(change).some((field) => Array.isArray(field))
-  return hasNews ? change : undefined
+  return hasChanges ? change : undefined
 }
 
 type Assignment = Pick<PartitionState, 'addingReplicas' | 'isr' | 'removingReplicas' | 'replicas'>
@@ -114,10 +115,10 @@ type Assignment = Pick<PartitionState, 'addingReplicas' | 'isr' | 'removingRepli
  */
 function completeReassignment(assignment: Assignment): Assignment {
   if (!isReassigning(assignment)) return assignment
-  const isr = without(assignment.isr, assignment.removingReplicas)
-  const replicas = without(assignment.replicas, assignment.removingReplicas)
+  const isr = withoutBrokers(assignment.isr, assignment.removingReplicas)
+  const replicas = withoutBrokers(assignment.replicas, assignment.removingReplicas)
   // Every replica that stays has to be in sync, not only those that were added.
-  if (isr.length === 0 || without(replicas, isr).length > 0) return assignment
+  if (isr.length === 0 || withoutBrokers(replicas, isr).length > 0) return assignment
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }
 
@@ -131,10 +132,10 @@ export function isReassigning({ addingReplicas, removingReplicas }: Assignment):
  */
 function eligibleReplicas(
   before: PartitionState,
-  isr: Brokers,
+  isr: BrokerIds,
   crashed: number | undefined,
   { hasElr, minIsr }: ElectionRules,
-): Brokers {
+): BrokerIds {
   if (!hasElr || isr.length >= minIsr) return []
   const candidates = new Set([...before.eligibleLeaderReplicas, ...before.isr])
   return [...candidates].filter((id) => !isr.includes(id) && id !== crashed).sort((a, b) => a - b)
@@ -142,7 +143,7 @@ function eligibleReplicas(
 
 function elect(
   before: PartitionState,
-  { replicas, isr, elr }: Record<'elr' | 'isr' | 'replicas', Brokers>,
+  { replicas, isr, elr }: Record<'elr' | 'isr' | 'replicas', BrokerIds>,
   election: Election,
   { canLead, hasElr }: ElectionRules,
 ): { readonly leader: number; readonly isUnclean: boolean } {
@@ -159,12 +160,12 @@ function elect(
 }
 
 /** Kafka keeps the last leader of a partition with an empty ISR in the field `lastKnownElr`. */
-function lastKnownLeader(before: PartitionState, isr: Brokers, leader: number): Brokers {
+function lastKnownLeader(before: PartitionState, isr: BrokerIds, leader: number): BrokerIds {
   if (leader !== NO_LEADER) return []
   return isr.length === 0 && before.isr.length > 0 ? [before.leader] : before.lastKnownElr
 }
 
-export function without(all: Brokers, unwanted: Brokers): Brokers {
+export function withoutBrokers(all: BrokerIds, unwanted: BrokerIds): BrokerIds {
   return all.filter((id) => !unwanted.includes(id))
 }
 

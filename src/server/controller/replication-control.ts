@@ -14,18 +14,18 @@ import { apiError, type ApiError, DEFAULT_MESSAGES, NO_ERROR } from '../replicas
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import type { ControllerLog } from './metadata-log.ts'
 import {
-  changePartition,
+  buildPartitionChange,
   type Election,
   isReassigning,
   NO_LEADER,
   type PartitionTarget,
   RECOVERED,
   RECOVERING,
-  without,
+  withoutBrokers,
 } from './partition-change.ts'
 
 /** A partition with its topic. */
-export interface Located {
+export interface PartitionEntry {
   readonly topic: TopicState
   readonly index: number
   readonly state: PartitionState
@@ -48,17 +48,17 @@ export class ReplicationControl {
     this.#config = config
   }
 
-  *partitions(): Generator<Located, void, void> {
+  *partitions(): Generator<PartitionEntry, void, void> {
     for (const topic of this.#state.topics.values()) {
       for (const [index, state] of topic.partitions) yield { topic, index, state }
     }
   }
 
-  find(name: string, index: number): Located | undefined {
+  find(name: string, index: number): PartitionEntry | undefined {
     return this.findById(this.#log.image().topics.get(name)?.topicId ?? '', index)
   }
 
-  findById(topicId: string, index: number): Located | undefined {
+  findById(topicId: string, index: number): PartitionEntry | undefined {
     const topic = this.#state.topics.get(topicId)
     const state = topic?.partitions.get(index)
     return topic && state && { topic, index, state }
@@ -90,13 +90,13 @@ export class ReplicationControl {
     options: { readonly hasCrashed?: boolean; readonly directories?: readonly string[] } = {},
   ): MetadataRecord[] {
     const { hasCrashed = false, directories } = options
-    const isAffected = ({ state }: Located): boolean =>
+    const isAffected = ({ state }: PartitionEntry): boolean =>
       (state.isr.includes(brokerId) ||
         (hasCrashed && state.eligibleLeaderReplicas.includes(brokerId))) &&
       directories?.includes(state.directories[state.replicas.indexOf(brokerId)] ?? '') !== false
     return [...this.partitions()].filter(isAffected).flatMap((partition) => {
       const target = {
-        isr: without(partition.state.isr, [brokerId]),
+        isr: withoutBrokers(partition.state.isr, [brokerId]),
         election: this.#electionFor(partition),
         ...(hasCrashed && { crashed: brokerId }),
       }
@@ -116,7 +116,7 @@ export class ReplicationControl {
   }
 
   /** Handles the ElectLeaders request for one partition. */
-  elect(partition: Located, election: Exclude<Election, 'online'>): ApiError {
+  elect(partition: PartitionEntry, election: Exclude<Election, 'online'>): ApiError {
     const { leader, replicas } = partition.state
     if (election === 'preferred' ? leader === replicas[0] : leader !== NO_LEADER) {
       return apiError('ELECTION_NOT_NEEDED', DEFAULT_MESSAGES.ELECTION_NOT_NEEDED)
@@ -130,7 +130,7 @@ export class ReplicationControl {
   }
 
   /** Makes an active replica of the ISR the leader, and leaves the order of the replicas as it is. Kafka has no such request. */
-  moveLeader(partition: Located, brokerId: number): void {
+  moveLeader(partition: PartitionEntry, brokerId: number): void {
     this.#log.write(this.#change(partition, {}, (id) => id === brokerId))
   }
 
@@ -184,7 +184,7 @@ export class ReplicationControl {
   }
 
   /** Begins to move a partition to other brokers. The move is complete when all of them are in the ISR. */
-  reassign(partition: Located, wanted: readonly number[], mayChangeCount = true): ApiError {
+  reassign(partition: PartitionEntry, wanted: readonly number[], mayChangeCount = true): ApiError {
     const { replicas, addingReplicas, removingReplicas } = partition.state
     const fault = assignmentFault(wanted, [...this.#state.brokers.keys()])
     if (fault !== undefined) return apiError('INVALID_REPLICA_ASSIGNMENT', fault)
@@ -193,8 +193,8 @@ export class ReplicationControl {
       const message = `The replication factor is changed from ${count} to ${wanted.length}`
       return apiError('INVALID_REPLICATION_FACTOR', message)
     }
-    const adding = without(wanted, replicas).toSorted((a, b) => a - b)
-    const removing = without(replicas, wanted).toSorted((a, b) => a - b)
+    const adding = withoutBrokers(wanted, replicas).toSorted((a, b) => a - b)
+    const removing = withoutBrokers(replicas, wanted).toSorted((a, b) => a - b)
     const target = {
       replicas: [...wanted, ...removing],
       addingReplicas: adding.length > 0 ? adding : addingReplicas,
@@ -207,13 +207,13 @@ export class ReplicationControl {
   /**
    * Reverts a reassignment that is under way. Kafka: controller/PartitionReassignmentRevert.java
    */
-  cancelReassignment(partition: Located): ApiError {
+  cancelReassignment(partition: PartitionEntry): ApiError {
     const { state, topic, index } = partition
     if (!isReassigning(state)) {
       return apiError('NO_REASSIGNMENT_IN_PROGRESS', 'No partition reassignment is in progress.')
     }
-    const replicas = without(state.replicas, state.addingReplicas)
-    const inSync = without(state.isr, state.addingReplicas)
+    const replicas = withoutBrokers(state.replicas, state.addingReplicas)
+    const inSync = withoutBrokers(state.isr, state.addingReplicas)
     const election = this.#electionFor(partition)
     if (inSync.length === 0 && election !== 'unclean') {
       const message = `Cancelling the reassignment of ${topic.name}-${index} would need an unclean leader election.`
@@ -226,7 +226,7 @@ export class ReplicationControl {
   }
 
   /** Handles the AssignReplicasToDirs request for one partition. */
-  assignDirectory(partition: Located, brokerId: number, directoryId: string): ErrorName {
+  assignDirectory(partition: PartitionEntry, brokerId: number, directoryId: string): ErrorName {
     if (!partition.state.replicas.includes(brokerId)) return 'NOT_LEADER_OR_FOLLOWER'
     this.#log.write(this.#change(partition, { placed: { brokerId, directoryId } }))
     if (this.#state.brokers.get(brokerId)?.logDirs.includes(directoryId) === false) {
@@ -241,12 +241,12 @@ export class ReplicationControl {
   }
 
   #change(
-    { topic, index, state }: Located,
+    { topic, index, state }: PartitionEntry,
     target: PartitionTarget,
     canLead = (id: number): boolean => this.isActive(id),
   ): MetadataRecord[] {
     const minIsr = Number(this.#topicConfig(topic, 'min.insync.replicas') ?? 1)
-    const change = changePartition(state, target, {
+    const change = buildPartitionChange(state, target, {
       canLead: (id) => canLead(id) && this.#isOnline(id, state),
       defaultDirectory: (id) => this.defaultDirectory(id),
       minIsr: Math.min(minIsr, state.replicas.length),
@@ -263,7 +263,7 @@ export class ReplicationControl {
     return isDirectoryOnline(directory, this.#state.brokers.get(brokerId)?.logDirs ?? [])
   }
 
-  #electionFor({ topic }: Located): Election {
+  #electionFor({ topic }: PartitionEntry): Election {
     const allowed = this.#topicConfig(topic, 'unclean.leader.election.enable')
     return allowed?.trim().toLowerCase() === 'true' ? 'unclean' : 'online'
   }

@@ -5,12 +5,12 @@ import type { ConfigValues, NewTopic, TopicImage } from '../../internal-topics/m
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { configRecords } from '../metadata/change-records.ts'
-import type { TopicChanges } from '../services.ts'
+import type { TopicAdministration } from '../services.ts'
 import { MetricNames } from '../topics/metric-names.ts'
 import { unequalAssignment } from '../topics/replica-assignment.ts'
-import { type Growth, newTopic } from '../topics/topic-manager.ts'
+import { type AddPartitionsOptions, newTopic } from '../topics/topic-manager.ts'
 import type { ControllerLog } from './metadata-log.ts'
-import { RECOVERED, without } from './partition-change.ts'
+import { RECOVERED, withoutBrokers } from './partition-change.ts'
 import { placeReplicas } from './placement.ts'
 import type { ReplicationControl } from './replication-control.ts'
 
@@ -22,7 +22,7 @@ type Assignments = readonly (readonly number[])[]
  *
  * Kafka: controller/ReplicationControlManager.java, createTopic and createPartitions
  */
-export class TopicControl implements TopicChanges {
+export class TopicControl implements TopicAdministration {
   readonly #log: ControllerLog
   readonly #replication: ReplicationControl
 
@@ -58,7 +58,7 @@ export class TopicControl implements TopicChanges {
   *addPartitionsInSteps(
     topic: TopicImage,
     partitionCount: number,
-    { assignments }: Growth = {},
+    { assignments }: AddPartitionsOptions = {},
   ): Steps<boolean> {
     yield
     const { topicId, partitions } = topic
@@ -94,7 +94,7 @@ export class TopicControl implements TopicChanges {
       throw refused('INVALID_REPLICATION_FACTOR', message)
     }
     const first = [...this.#replication.partitions()].length
-    const brokers = { unfenced, fenced: without(ids, unfenced) }
+    const brokers = { unfenced, fenced: withoutBrokers(ids, unfenced) }
     return placeReplicas(brokers, { first, count, replicationFactor })
   }
 

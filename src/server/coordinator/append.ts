@@ -4,7 +4,7 @@
  */
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
-import type { AppendResult } from '../replicas/replica-appender.ts'
+import type { PartitionAppendResult } from '../replicas/replica-appender.ts'
 
 /**
  * Maps the error of a coordinator's append to the error that its client receives. Other errors are
@@ -33,19 +33,21 @@ export function coordinatorError(name: ErrorName): ErrorName {
  * Returns the error that a coordinator's client gets for an append, or undefined if the append
  * succeeded.
  */
-export function coordinatorAppendError({ errorCode }: AppendResult): ErrorName | undefined {
+export function coordinatorAppendError({
+  errorCode,
+}: PartitionAppendResult): ErrorName | undefined {
   return errorCode === ERROR_CODES.NONE ? undefined : coordinatorError(errorName(errorCode))
 }
 
 /** A generous estimate of the bytes that a record takes in addition to its key and value. */
-export const RECORD_BYTES = 24
+export const RECORD_OVERHEAD_BYTES = 24
 /** A generous estimate of the bytes that a batch takes in addition to its records. */
 const HEADER_BYTES = 64
 
 /** How {@link appendInBatches} writes. */
 export interface Batching<Item> {
   /** The maximum estimated size of a batch. A batch with a single record may be larger. */
-  readonly mostBytes: number
+  readonly maxBytes: number
   /**
    * Returns the record for an item, or undefined if the item needs no record any more. It is called
    * in the step that appends the record, so it sees the current state.
@@ -66,7 +68,7 @@ export interface Batching<Item> {
  */
 export function* appendInBatches<Item>(
   items: readonly Item[],
-  { mostBytes, recordOf, append }: Batching<Item>,
+  { maxBytes, recordOf, append }: Batching<Item>,
 ): Generator<void, boolean, void> {
   for (let next = 0; next < items.length;) {
     if (next > 0) yield
@@ -76,8 +78,8 @@ export function* appendInBatches<Item>(
       const item = items[next] as Item
       const record = recordOf(item)
       if (record === undefined) continue
-      bytes += RECORD_BYTES + record.key.length + (record.value?.length ?? 0)
-      if (records.length > 0 && bytes > mostBytes) break
+      bytes += RECORD_OVERHEAD_BYTES + record.key.length + (record.value?.length ?? 0)
+      if (records.length > 0 && bytes > maxBytes) break
       records.push(record)
       taken.push(item)
     }

@@ -6,7 +6,7 @@
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { withUnpacked, type BatchCodecs } from '../../storage/index.ts'
+import { withDecompressed, type BatchCodecs } from '../../storage/index.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
 /** One KiB of a large record takes about as long to replay as this many small records. */
@@ -30,7 +30,7 @@ export function weightOf({
  * The source of a partition's batches, and the callbacks that replay them. A batch or record is
  * valid only during the call that receives it.
  */
-export interface Replay {
+export interface PartitionReplay {
   /**
    * Returns the batches from `startOffset` on, or from the log start if that is undefined. Returns
    * undefined if this broker does not serve the partition.
@@ -46,22 +46,22 @@ export interface Replay {
 
 /** Reads a partition of a coordinator's topic once, a slice at a time. A slice may end inside a batch. */
 export class CoordinatorLogReader {
-  readonly #replay: Replay
+  readonly #replay: PartitionReplay
   readonly #codecs: BatchCodecs
   #nextOffset: bigint | undefined
   /**
    * The remaining steps of the batch in which the last slice ended, or undefined if it ended
    * between batches.
    */
-  #rest: Steps<void> | undefined
+  #currentBatch: Steps<void> | undefined
   /** The weight of the records that the current slice may still read. */
-  #left = 0
+  #remainingWeight = 0
   #isUnpacking = false
   /** Starts the decompression that is waiting for {@link unpack}, if there is one. */
   #beginUnpacking: (() => void) | undefined
 
   /** @param codecs returns the codecs that decompress large batches in another thread */
-  constructor(replay: Replay, codecs: () => BatchCodecs) {
+  constructor(replay: PartitionReplay, codecs: () => BatchCodecs) {
     this.#replay = replay
     this.#codecs = {
       compress: (...batch) => codecs().compress(...batch),
@@ -81,21 +81,21 @@ export class CoordinatorLogReader {
    * @returns whether the end of the partition was reached
    */
   read(records: number): boolean {
-    this.#left = records
-    if (!this.#endBatch()) return false
+    this.#remainingWeight = records
+    if (!this.#continueBatch()) return false
     for (const batch of this.#replay.batches(this.#nextOffset) ?? []) {
-      if (this.#left <= 0) return false
+      if (this.#remainingWeight <= 0) return false
       const [next, least] = [offsetAfter(batch), (this.#nextOffset ?? -1n) + 1n]
       // Always advance, so that a batch with a damaged offset cannot make the reader loop.
       this.#nextOffset = next > least ? next : least
       if (!this.#replay.onBatch(batch)) {
-        this.#left--
+        this.#remainingWeight--
         continue
       }
       const own = batch.count === 1 && batch.compressionType === 'none' ? batch : copyOf(batch)
       const codecs = records === Infinity ? undefined : this.#codecs
-      this.#rest = withUnpacked(own, codecs, (options) => this.#records(own, options))
-      if (!this.#endBatch()) return false
+      this.#currentBatch = withDecompressed(own, codecs, (options) => this.#records(own, options))
+      if (!this.#continueBatch()) return false
     }
     return true
   }
@@ -116,8 +116,8 @@ export class CoordinatorLogReader {
 
   *#records(batch: Batch, options: ReadRecordsOptions): Steps<void> {
     for (const record of batch.records(options)) {
-      while (this.#left <= 0) yield
-      this.#left -= weightOf(record)
+      while (this.#remainingWeight <= 0) yield
+      this.#remainingWeight -= weightOf(record)
       this.#replay.onRecord(batch, record)
     }
   }
@@ -126,11 +126,11 @@ export class CoordinatorLogReader {
    * Continues the batch that has been started, if any, and returns whether it has been read to its
    * end.
    */
-  #endBatch(): boolean {
+  #continueBatch(): boolean {
     if (this.#isUnpacking) return false
-    const step = this.#rest?.next()
+    const step = this.#currentBatch?.next()
     if (step === undefined || step.done === true) {
-      this.#rest = undefined
+      this.#currentBatch = undefined
       return true
     }
     if (step.value instanceof Promise) {

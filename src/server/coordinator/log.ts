@@ -4,7 +4,7 @@ import type { Isolation } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import { CoordinatorLogReader, type Replay } from './log-reader.ts'
+import { CoordinatorLogReader, type PartitionReplay } from './log-reader.ts'
 
 export interface CoordinatorLogOptions {
   readonly replicas: PartitionAppends
@@ -51,9 +51,9 @@ export class CoordinatorLog {
   protected readerOf(
     partition: number,
     isolationOf: (target: Partition) => Isolation,
-    replay: Omit<Replay, 'batches'>,
+    replay: Omit<PartitionReplay, 'batches'>,
   ): CoordinatorLogReader {
-    const batches: Replay['batches'] = (startOffset) => {
+    const batches: PartitionReplay['batches'] = (startOffset) => {
       const target = this.target(partition)
       if (typeof target === 'string') return undefined
       const isolation = isolationOf(target)

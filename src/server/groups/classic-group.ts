@@ -5,7 +5,7 @@ import type { ErrorName } from '../../base/error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
-import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
+import { ClassicGroupMember, sizeOfProtocols, type MemberProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 import { coordinatorHash } from '../../internal-topics/coordinator-partition.ts'
@@ -50,7 +50,7 @@ interface Support {
 
 /** The members of a group, with their indexes and the timers of a rebalance. */
 class Roster {
-  readonly members = new ChurnedMap<string, GroupMember>()
+  readonly members = new ChurnedMap<string, ClassicGroupMember>()
   /** The member id of each static member, by its instance id. */
   readonly staticMembers = new ChurnedMap<string, string>()
   readonly pendingMembers = new ChurnedMap<string, RestartableTimer>()
@@ -62,7 +62,7 @@ class Roster {
    * protocols. This avoids lookups by name: thousands of members may be removed at once, and long
    * names are slow to look up.
    */
-  readonly supported = new WeakMap<readonly GroupProtocol[], readonly Support[]>()
+  readonly supported = new WeakMap<readonly MemberProtocol[], readonly Support[]>()
   readonly joinTimer: RestartableTimer
   readonly syncTimer: RestartableTimer
   readonly sessionsTimer: RestartableTimer
@@ -74,7 +74,7 @@ class Roster {
   }
 }
 
-const NO_MEMBERS: ReadonlyMap<string, GroupMember> = new Map()
+const NO_MEMBERS: ReadonlyMap<string, ClassicGroupMember> = new Map()
 const NO_SUBSCRIPTIONS: ReadonlySet<Buffer> = new Set()
 /**
  * The size up to which a replaced subscription is not counted in addition to the new one. An
@@ -176,7 +176,7 @@ export class ClassicGroup {
     groupId: string,
     clock: Clock,
     loaded: LoadedGroup,
-    members: Iterable<GroupMember>,
+    members: Iterable<ClassicGroupMember>,
   ): ClassicGroup {
     const group = new ClassicGroup(groupId, clock)
     group.leader = loaded.leader
@@ -212,13 +212,13 @@ export class ClassicGroup {
     return this.#stateTimestamp
   }
 
-  get members(): ReadonlyMap<string, GroupMember> {
+  get members(): ReadonlyMap<string, ClassicGroupMember> {
     return this.#roster?.members ?? NO_MEMBERS
   }
 
   /** Members that were assigned an id and have not joined with it yet, with the timer that drops them. */
   get pendingMembers(): ReadonlyMap<string, RestartableTimer> {
-    return this.#own.pendingMembers
+    return this.#ensuredRoster.pendingMembers
   }
 
   /**
@@ -231,15 +231,15 @@ export class ClassicGroup {
 
   /** Members of this generation that have not synced. */
   get pendingSync(): Set<string> {
-    return this.#own.pendingSync
+    return this.#ensuredRoster.pendingSync
   }
 
   get joinTimer(): RestartableTimer {
-    return this.#own.joinTimer
+    return this.#ensuredRoster.joinTimer
   }
 
   get syncTimer(): RestartableTimer {
-    return this.#own.syncTimer
+    return this.#ensuredRoster.syncTimer
   }
 
   /**
@@ -247,10 +247,10 @@ export class ClassicGroup {
    * load.
    */
   get sessionsTimer(): RestartableTimer {
-    return this.#own.sessionsTimer
+    return this.#ensuredRoster.sessionsTimer
   }
 
-  get #own(): Roster {
+  get #ensuredRoster(): Roster {
     return (this.#roster ??= new Roster(this.#clock))
   }
 
@@ -283,8 +283,8 @@ export class ClassicGroup {
    * Returns the bytes of a member's old protocols that the group releases if the member joins again
    * with `protocols`.
    */
-  freedBytes(member: GroupMember, protocols: readonly GroupProtocol[]): number {
-    const kept = member.matches(protocols) ? 0 : this.#keptBytesOf(member)
+  freedBytes(member: ClassicGroupMember, protocols: readonly MemberProtocol[]): number {
+    const kept = member.matches(protocols) ? 0 : this.#retainedBytesOf(member)
     return sizeOfProtocols(member.protocols) - kept
   }
 
@@ -292,7 +292,7 @@ export class ClassicGroup {
    * Returns the size of the member's metadata if it is large and `#subscriptions` retains it, and
    * otherwise 0.
    */
-  #keptBytesOf(member: GroupMember): number {
+  #retainedBytesOf(member: ClassicGroupMember): number {
     const metadata = member.findProtocol(this.protocolName)?.metadata
     if (metadata === undefined || metadata.length <= SMALL_SUBSCRIPTION_BYTES) return 0
     return this.#subscriptions?.has(metadata) === true ? metadata.length : 0
@@ -334,13 +334,13 @@ export class ClassicGroup {
    * Adds a member to the group's totals of bytes and protocol supporters, or subtracts it.
    * @param by 1 to add the member, −1 to subtract it
    */
-  #count(member: GroupMember, by: 1 | -1): void {
+  #count(member: ClassicGroupMember, by: 1 | -1): void {
     const { protocols, assignment, memberId, groupInstanceId, clientId } = member
     this.#nameChars += by * (memberId.length + (groupInstanceId?.length ?? 0) + clientId.length)
     this.#revision++
     this.onChange?.(this)
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
-    const { supporters, supported } = this.#own
+    const { supporters, supported } = this.#ensuredRoster
     if (by === 1) {
       const supportOf = (name: string): Support => {
         const support = supporters.get(name) ?? { name, count: 0 }
@@ -355,7 +355,7 @@ export class ClassicGroup {
     }
   }
 
-  assign(member: GroupMember, assignment: Buffer): void {
+  assign(member: ClassicGroupMember, assignment: Buffer): void {
     this.#revision++
     this.onChange?.(this)
     this.#protocolBytes += assignment.length - member.assignment.length
@@ -407,8 +407,10 @@ export class ClassicGroup {
    * Returns the member that a JoinGroup request comes from, or the static member that it replaces.
    * Returns undefined for a new member.
    */
-  findJoining(who: Pick<GroupMember, 'memberId' | 'groupInstanceId'>): GroupMember | undefined {
-    const { memberId, groupInstanceId } = who
+  findJoining(
+    identity: Pick<ClassicGroupMember, 'memberId' | 'groupInstanceId'>,
+  ): ClassicGroupMember | undefined {
+    const { memberId, groupInstanceId } = identity
     const isReturning = memberId === '' && groupInstanceId !== null
     return this.members.get(isReturning ? (this.staticMember(groupInstanceId) ?? '') : memberId)
   }
@@ -436,7 +438,7 @@ export class ClassicGroup {
    * Checks that a member exists, and that it owns the instance id if one is given.
    * @returns the error for the client, or undefined if the ids are valid
    */
-  check(memberId: string, groupInstanceId: string | null): ErrorName | undefined {
+  checkMember(memberId: string, groupInstanceId: string | null): ErrorName | undefined {
     if (groupInstanceId !== null) {
       const known = this.#roster?.staticMembers.get(groupInstanceId)
       if (known === undefined) return 'UNKNOWN_MEMBER_ID'
@@ -445,12 +447,12 @@ export class ClassicGroup {
     return this.members.has(memberId) ? undefined : 'UNKNOWN_MEMBER_ID'
   }
 
-  add(member: GroupMember): void {
+  add(member: ClassicGroupMember): void {
     const { memberId, groupInstanceId } = member
-    if (groupInstanceId !== null) this.#own.staticMembers.set(groupInstanceId, memberId)
+    if (groupInstanceId !== null) this.#ensuredRoster.staticMembers.set(groupInstanceId, memberId)
     if (this.members.size === 0) this.protocolType = member.protocolType
     this.leader ??= memberId
-    this.#own.members.set(memberId, member)
+    this.#ensuredRoster.members.set(memberId, member)
     this.#count(member, 1)
     if (member.awaitingJoin !== undefined) this.#awaitingJoinCount++
     this.removePending(memberId)
@@ -463,12 +465,13 @@ export class ClassicGroup {
   remove(memberId: string): void {
     const member = this.members.get(memberId)
     if (member !== undefined) {
-      this.#own.members.delete(memberId)
+      this.#ensuredRoster.members.delete(memberId)
       this.#count(member, -1)
-      this.#outdatedBytes += this.#keptBytesOf(member)
+      this.#outdatedBytes += this.#retainedBytesOf(member)
       member.session.stop()
       if (member.awaitingJoin !== undefined) this.#awaitingJoinCount--
-      if (member.groupInstanceId !== null) this.#own.staticMembers.delete(member.groupInstanceId)
+      if (member.groupInstanceId !== null)
+        this.#ensuredRoster.staticMembers.delete(member.groupInstanceId)
     }
     if (this.leader === memberId) this.leader = this.#firstMember()
     this.removePending(memberId)
@@ -476,13 +479,13 @@ export class ClassicGroup {
   }
 
   addPending(memberId: string, timer: RestartableTimer): void {
-    this.#own.pendingMembers.set(memberId, timer)
+    this.#ensuredRoster.pendingMembers.set(memberId, timer)
     this.onChange?.(this)
   }
 
   removePending(memberId: string): void {
     this.pendingMembers.get(memberId)?.stop()
-    this.#own.pendingMembers.delete(memberId)
+    this.#ensuredRoster.pendingMembers.delete(memberId)
     this.onChange?.(this)
   }
 
@@ -500,16 +503,16 @@ export class ClassicGroup {
     groupInstanceId: string,
     oldMemberId: string,
     newMemberId: string,
-  ): GroupMember {
+  ): ClassicGroupMember {
     const old = this.members.get(oldMemberId)
     assert(old !== undefined, `group ${this.groupId} has no member ${oldMemberId}`)
     this.answerJoin(old, refusedJoin('FENCED_INSTANCE_ID', oldMemberId))
     old.answerSync(refusedSync('FENCED_INSTANCE_ID'))
     old.session.stop()
-    this.#own.members.delete(oldMemberId)
+    this.#ensuredRoster.members.delete(oldMemberId)
     const { clientId, clientHost, protocolType, protocols, assignment } = old
     const { rebalanceTimeoutMs, sessionTimeoutMs } = old
-    const replaced = new GroupMember(
+    const replaced = new ClassicGroupMember(
       { memberId: newMemberId, groupInstanceId, clientId, clientHost },
       {
         clock: this.#clock,
@@ -520,11 +523,11 @@ export class ClassicGroup {
         sessionTimeoutMs,
       },
     )
-    this.#own.members.set(newMemberId, replaced)
+    this.#ensuredRoster.members.set(newMemberId, replaced)
     this.#nameChars += newMemberId.length - oldMemberId.length
     this.#revision++
     if (this.leader === oldMemberId) this.leader = newMemberId
-    this.#own.staticMembers.set(groupInstanceId, newMemberId)
+    this.#ensuredRoster.staticMembers.set(groupInstanceId, newMemberId)
     return replaced
   }
 
@@ -533,35 +536,38 @@ export class ClassicGroup {
    * end of the join phase.
    */
   update(
-    member: GroupMember,
-    says: {
-      readonly protocols: readonly GroupProtocol[]
+    member: ClassicGroupMember,
+    fields: {
+      readonly protocols: readonly MemberProtocol[]
       readonly rebalanceTimeoutMs: number
       readonly sessionTimeoutMs: number
-      readonly awaitingJoin: GroupMember['awaitingJoin']
+      readonly awaitingJoin: ClassicGroupMember['awaitingJoin']
     },
   ): void {
     this.#count(member, -1)
     // Equal protocols are not replaced, because `#subscriptions` would keep the old buffers in
     // memory anyway.
-    if (!member.matches(says.protocols)) {
-      this.#outdatedBytes += this.#keptBytesOf(member)
-      member.protocols = says.protocols
+    if (!member.matches(fields.protocols)) {
+      this.#outdatedBytes += this.#retainedBytesOf(member)
+      member.protocols = fields.protocols
       // After a failed write the member gets its old protocols back, which then stop being
       // outdated.
-      this.#outdatedBytes -= this.#keptBytesOf(member)
+      this.#outdatedBytes -= this.#retainedBytesOf(member)
     }
     this.#count(member, 1)
-    member.rebalanceTimeoutMs = says.rebalanceTimeoutMs
-    member.sessionTimeoutMs = says.sessionTimeoutMs
+    member.rebalanceTimeoutMs = fields.rebalanceTimeoutMs
+    member.sessionTimeoutMs = fields.sessionTimeoutMs
     // A join may be repeated, for example after a lost connection. Only the newer request is
     // answered with a generation.
     this.answerJoin(member, refusedJoin('REBALANCE_IN_PROGRESS', member.memberId))
-    member.awaitingJoin = says.awaitingJoin
-    if (says.awaitingJoin !== undefined) this.#awaitingJoinCount++
+    member.awaitingJoin = fields.awaitingJoin
+    if (fields.awaitingJoin !== undefined) this.#awaitingJoinCount++
   }
 
-  answerJoin(member: GroupMember, answer: Parameters<GroupMember['answerJoin']>[0]): void {
+  answerJoin(
+    member: ClassicGroupMember,
+    answer: Parameters<ClassicGroupMember['answerJoin']>[0],
+  ): void {
     if (member.answerJoin(answer)) this.#awaitingJoinCount--
   }
 
@@ -598,7 +604,7 @@ export class ClassicGroup {
    */
   selectProtocol(): string {
     const votes = new Map<Support, number>()
-    const { supported } = this.#own
+    const { supported } = this.#ensuredRoster
     const isCommon = ({ count }: Support): boolean => count === this.members.size
     for (const { protocols } of this.members.values()) {
       const vote = supported.get(protocols)?.find(isCommon)
@@ -619,7 +625,7 @@ export class ClassicGroup {
   }
 
   /** Whether a member with this protocol type and these protocols may join the group. */
-  supports(protocolType: string, protocols: readonly GroupProtocol[]): boolean {
+  supports(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.#state === 'Empty') return protocolType !== '' && protocols.length > 0
     if (this.protocolType !== protocolType) return false
     return protocols.some(({ name }) => this.#isCommon(name))

@@ -11,11 +11,11 @@ export function clientHost(remoteAddress: string | undefined): string {
   const mapped = MAPPED_IPV4.exec(remoteAddress)?.[1]
   if (mapped !== undefined) return `/${mapped}`
   const [address = ''] = remoteAddress.split('%')
-  return `/${isIPv6(address) ? expanded(address) : address}`
+  return `/${isIPv6(address) ? expandIPv6(address) : address}`
 }
 
 /** Expands an IPv6 address to all eight groups, without leading zeros. */
-function expanded(address: string): string {
+function expandIPv6(address: string): string {
   const [head = '', tail] = address.split('::')
   const groupsOf = (part: string): string[] => (part === '' ? [] : part.split(':'))
   const before = groupsOf(head)

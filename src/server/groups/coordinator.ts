@@ -26,25 +26,30 @@ import {
 } from './consumer/membership.ts'
 import { checkHeartbeat } from './consumer/heartbeat-check.ts'
 import { PatternResolver } from './consumer/pattern-resolver.ts'
-import { GroupRefusal, unlessRefused } from './consumer/refusal.ts'
+import { GroupRefusal, catchGroupRefusal } from './consumer/refusal.ts'
 import { TopicPatterns } from './consumer/topic-patterns.ts'
 import { allowsConsumerProtocol, consumerGroupSettings } from './consumer/settings.ts'
-import { DeletedTopics } from './deleted-topics.ts'
+import { DeletedTopicOffsets } from './deleted-topics.ts'
 import {
   describeClassic,
   describeConsumer,
   type DescribedConsumerGroup,
   type DescribedGroup,
-  type ListedGroup,
+  type GroupOverview,
 } from './description.ts'
 import { refusedSync, type JoinAnswer, type LeaveAnswer, type SyncAnswer } from './answers.ts'
-import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
-import { type Leaving, leavingAtOnce } from './leaving.ts'
+import {
+  withGuardedTimers,
+  RestartableTimer,
+  SYSTEM_CLOCK,
+  type Clock,
+} from '../scheduling/clock.ts'
+import { type LeavingMember, leaveChunkSize } from './leaving.ts'
 import { loadIfSmall } from '../coordinator/loader.ts'
 import { GroupLog } from './log.ts'
-import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
+import { ClassicMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
-  GroupOffsets,
+  OffsetManager,
   type CommitRequest,
   type FetchedOffset,
   type OffsetQuery,
@@ -73,10 +78,10 @@ const LARGE_BYTES = 128 * 1024
  */
 const LARGE_PARTITIONS = 1000
 /** A member or a topic takes about as long to process as this many partitions. */
-const WEIGHT = 4
+const MEMBER_OR_TOPIC_WEIGHT = 4
 
 /** The identity of a client that fetches offsets without naming a member. */
-const ANYBODY = { memberId: null, memberEpoch: -1 }
+const NO_MEMBER = { memberId: null, memberEpoch: -1 }
 
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig
@@ -108,10 +113,10 @@ export class GroupCoordinator {
   readonly #readOnly: boolean
   readonly #onFailure: (error: unknown) => void
   readonly #table: GroupTable
-  readonly #membership: GroupMembership
+  readonly #membership: ClassicMembership
   readonly #joins: GroupJoins
-  readonly #offsets: GroupOffsets
-  readonly #deleted: DeletedTopics
+  readonly #offsets: OffsetManager
+  readonly #deletedTopics: DeletedTopicOffsets
   readonly #consumers: ConsumerMembership
   readonly #classicMembers: ClassicMembers
   readonly #patterns: PatternResolver
@@ -121,24 +126,24 @@ export class GroupCoordinator {
    * The timer that starts a check for expired offsets in every
    * `offsets.retention.check.interval.ms`.
    */
-  readonly #expiry: RestartableTimer
+  readonly #expiryTimer: RestartableTimer
   /**
    * The timer that runs the remaining steps of a check for expired offsets, so that other work can
    * run between groups.
    */
-  readonly #nextExpiry: RestartableTimer
+  readonly #expiryStepTimer: RestartableTimer
   /** The timer that loads `__consumer_offsets` in the background. */
-  readonly #loader: RestartableTimer
+  readonly #loadTimer: RestartableTimer
 
   constructor(options: GroupCoordinatorOptions) {
     const { config, onFailure = () => undefined } = options
-    const clock = guarded(options.clock ?? SYSTEM_CLOCK, onFailure)
+    const clock = withGuardedTimers(options.clock ?? SYSTEM_CLOCK, onFailure)
     this.#config = config
     this.#onFailure = onFailure
     this.#readOnly = options.readOnly
     const maxProtocolBytes = options.maxProtocolBytes ?? MAX_PROTOCOL_BYTES
     this.#image = options.image
-    this.#membership = new GroupMembership({
+    this.#membership = new ClassicMembership({
       clock,
       settings: {
         initialRebalanceDelayMs: config.number('group.initial.rebalance.delay.ms'),
@@ -157,8 +162,8 @@ export class GroupCoordinator {
         else this.#consumers.resume(group)
       },
       expirePending: (group, memberId) => this.#membership.expirePending(group, memberId),
-      onWaiting: () => {
-        if (!this.#loader.isRunning && !this.#table.isClosed) this.#loadRest()
+      onBackgroundWork: () => {
+        if (!this.#loadTimer.isRunning && !this.#table.isClosed) this.#loadRest()
       },
       onFailure,
     })
@@ -194,9 +199,9 @@ export class GroupCoordinator {
       consumers: this.#consumers,
       classicMembers: this.#classicMembers,
     })
-    this.#deleted = new DeletedTopics(this.#table, image)
-    this.#offsets = new GroupOffsets({
-      deleted: this.#deleted,
+    this.#deletedTopics = new DeletedTopicOffsets(this.#table, image)
+    this.#offsets = new OffsetManager({
+      deleted: this.#deletedTopics,
       table: this.#table,
       settings: {
         level: () => metadataLevel(this.#image().features),
@@ -209,9 +214,9 @@ export class GroupCoordinator {
         if (member !== undefined) this.#membership.restartSession(group, member)
       },
     })
-    this.#expiry = new RestartableTimer(clock)
-    this.#nextExpiry = new RestartableTimer(clock)
-    this.#loader = new RestartableTimer(clock)
+    this.#expiryTimer = new RestartableTimer(clock)
+    this.#expiryStepTimer = new RestartableTimer(clock)
+    this.#loadTimer = new RestartableTimer(clock)
   }
 
   /**
@@ -220,20 +225,20 @@ export class GroupCoordinator {
    * @param deletedTopics the names of deleted topics whose offsets a crash may have left behind
    */
   start(deletedTopics: Iterable<string> = []): void {
-    this.#deleted.resume(deletedTopics)
+    this.#deletedTopics.resume(deletedTopics)
     this.#loadRest()
     // A read-only broker shows a backup as it is, however old its offsets are.
     if (this.#readOnly) return
-    this.#expiry.every(this.#config.number('offsets.retention.check.interval.ms'), () => {
-      if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
+    this.#expiryTimer.every(this.#config.number('offsets.retention.check.interval.ms'), () => {
+      if (this.#expiryStepTimer.isRunning || !this.#table.loadSlice()) return
       const steps = this.expireOffsetsInSteps()
       const step = (): boolean => steps.next().done !== true
-      if (step()) this.#nextExpiry.repeat(step)
+      if (step()) this.#expiryStepTimer.repeat(step)
     })
   }
 
   #loadRest(): void {
-    this.#loader.repeat(() => this.#table.loadNext())
+    this.#loadTimer.repeat(() => this.#table.loadNext())
   }
 
   /** Removes the offsets that have expired. A timer runs these steps. */
@@ -243,10 +248,10 @@ export class GroupCoordinator {
 
   /** Stops all timers. Waiting and later requests are answered with COORDINATOR_NOT_AVAILABLE. */
   close(): void {
-    this.#expiry.stop()
-    this.#nextExpiry.stop()
-    this.#loader.stop()
-    this.#deleted.close()
+    this.#expiryTimer.stop()
+    this.#expiryStepTimer.stop()
+    this.#loadTimer.stop()
+    this.#deletedTopics.close()
     this.#table.close()
     this.#matcher.close()
     for (const group of this.#table.loaded) {
@@ -293,7 +298,7 @@ export class GroupCoordinator {
     const group = this.#groupFor(groupId)
     if (typeof group === 'string') answer(refusedSync(group))
     else if (group.type === 'classic') this.#membership.sync(group, request, answer)
-    else answer(unlessRefused(() => this.#classicMembers.sync(group, request), refusedSync))
+    else answer(catchGroupRefusal(() => this.#classicMembers.sync(group, request), refusedSync))
   }
 
   heartbeat(
@@ -310,7 +315,7 @@ export class GroupCoordinator {
     if (typeof group === 'string') return group
     return group.type === 'classic'
       ? this.#membership.heartbeat(group, request)
-      : unlessRefused(
+      : catchGroupRefusal(
           () => this.#classicMembers.heartbeat(group, request),
           (error) => error,
         )
@@ -320,13 +325,13 @@ export class GroupCoordinator {
    * Does the work of {@link leave} for any number of members, some in each step. After an error,
    * the members of the earlier steps have already left.
    */
-  *leaveInSteps(groupId: string, leaving: readonly Leaving[]): Steps<LeaveAnswer> {
+  *leaveInSteps(groupId: string, leaving: readonly LeavingMember[]): Steps<LeaveAnswer> {
     const rest = [...leaving]
     const members: LeaveAnswer['members'][number][] = []
     for (;;) {
       const group = this.#groupFor(groupId)
       const count =
-        typeof group === 'string' ? rest.length : leavingAtOnce(group, rest, this.#table.log)
+        typeof group === 'string' ? rest.length : leaveChunkSize(group, rest, this.#table.log)
       const answer = this.leave(groupId, rest.splice(0, count))
       if (answer.error !== 'NONE') return answer
       for (const member of answer.members) members.push(member)
@@ -335,12 +340,12 @@ export class GroupCoordinator {
     }
   }
 
-  leave(groupId: string, members: readonly Leaving[]): LeaveAnswer {
+  leave(groupId: string, members: readonly LeavingMember[]): LeaveAnswer {
     const group = this.#groupFor(groupId)
     if (typeof group !== 'string') {
       return group.type === 'classic'
         ? this.#membership.leave(group, members)
-        : unlessRefused(
+        : catchGroupRefusal(
             () => this.#classicMembers.leave(group, members),
             (error) => ({ error, members: [] }),
           )
@@ -394,7 +399,7 @@ export class GroupCoordinator {
    * that wait for its groups get NOT_COORDINATOR, so their clients look for the coordinator again.
    */
   leaderChanged(partition: number): void {
-    this.#deleted.leaderChanged(partition)
+    this.#deletedTopics.leaderChanged(partition)
     this.#unload(partition)
   }
 
@@ -466,7 +471,7 @@ export class GroupCoordinator {
     groupId: string,
     wanted: OffsetQuery['wanted'],
     requireStable: boolean,
-    member: Pick<OffsetQuery, 'memberId' | 'memberEpoch'> = ANYBODY,
+    member: Pick<OffsetQuery, 'memberId' | 'memberEpoch'> = NO_MEMBER,
   ): Steps<ErrorName | readonly FetchedOffset[]> {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
   }
@@ -499,9 +504,9 @@ export class GroupCoordinator {
    * also work during a shutdown. If `__consumer_offsets` itself is among the topics, all groups are
    * unloaded first. See {@link DeletedTopics.remove}.
    */
-  topicsDeleted(topics: readonly string[], mostSlices?: number): Iterable<void> {
+  topicsDeleted(topics: readonly string[], maxSlices?: number): Iterable<void> {
     const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)
-    const removal = this.#deleted.remove(others, mostSlices)
+    const removal = this.#deletedTopics.remove(others, maxSlices)
     return others.length < topics.length ? this.#unloadAllBefore(removal) : removal
   }
 
@@ -511,7 +516,7 @@ export class GroupCoordinator {
     // again meanwhile, and the rest is then unloaded by whole partitions.
     const steps = this.#table.forgetAll((group) => this.#dismiss(group))
     while (!this.#image().topics.has(OFFSETS_TOPIC) && steps.next().done !== true) yield
-    for (const partition of this.#table.begunPartitions) {
+    for (const partition of this.#table.startedPartitions) {
       this.leaderChanged(partition)
       yield
     }
@@ -563,7 +568,7 @@ export class GroupCoordinator {
     return isLoaded ? yield* mapInSteps(table.all(), work) : 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
-  listInSteps(): Steps<ErrorName | readonly ListedGroup[]> {
+  listInSteps(): Steps<ErrorName | readonly GroupOverview[]> {
     return this.#mapAll((group) => ({
       groupId: group.groupId,
       protocolType: group.type === 'consumer' ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? ''),
@@ -603,10 +608,10 @@ function isLargeGroup(
     lists.push(group.topicNames.keys())
     for (const matched of group.patterns.values()) lists.push(matched.topics)
   }
-  let left = LARGE_PARTITIONS - WEIGHT * (group?.members.size ?? 0)
+  let left = LARGE_PARTITIONS - MEMBER_OR_TOPIC_WEIGHT * (group?.members.size ?? 0)
   for (const names of lists) {
     for (const name of names) {
-      left -= WEIGHT + (topics.get(name)?.partitions.length ?? 0)
+      left -= MEMBER_OR_TOPIC_WEIGHT + (topics.get(name)?.partitions.length ?? 0)
       if (left < 0) return true
     }
   }

@@ -30,15 +30,15 @@ type Pass = Generator<void, void, void>
  *
  * Kafka: coordinator/group/OffsetMetadataManager.java, onPartitionsDeleted
  */
-export class DeletedTopics {
+export class DeletedTopicOffsets {
   readonly #table: GroupTable
   readonly #image: () => MetadataImage
-  readonly #retry: RestartableTimer
+  readonly #retryTimer: RestartableTimer
   /**
    * The sequence number of the latest deletion of each topic name, in rising order. A name stays
    * until all partitions are cleared of it.
    */
-  readonly #numbers = new ChurnedMap<string, number>()
+  readonly #deletionNumbers = new ChurnedMap<string, number>()
   /** The last sequence number that each partition of `__consumer_offsets` has been cleared of. */
   readonly #clearedUpTo = new Map<number, number>()
   #lastNumber = 0
@@ -51,7 +51,7 @@ export class DeletedTopics {
   constructor(table: GroupTable, image: () => MetadataImage) {
     this.#table = table
     this.#image = image
-    this.#retry = new RestartableTimer(table.clock)
+    this.#retryTimer = new RestartableTimer(table.clock)
   }
 
   /**
@@ -62,7 +62,7 @@ export class DeletedTopics {
   hiddenFrom(groupId: string): (topic: string, offset?: CommittedOffset) => boolean {
     let partition: number | undefined
     return (topic, offset) =>
-      this.#numbers.has(topic) &&
+      this.#deletionNumbers.has(topic) &&
       this.#hides((partition ??= this.#table.log.partitionFor(groupId)), topic) &&
       (offset === undefined || !this.#isCurrent(topic, offset))
   }
@@ -73,9 +73,9 @@ export class DeletedTopics {
    * @param maxSlices the maximum number of slices of `__consumer_offsets` that the steps load
    * (server/coordinator/loader.ts). Partitions that need more are cleared in the background.
    */
-  remove(topics: Iterable<string>, mostSlices = Infinity): Pass {
+  remove(topics: Iterable<string>, maxSlices = Infinity): Pass {
     for (const topic of topics) this.#add(topic)
-    return this.#removeUpTo(this.#lastNumber, mostSlices)
+    return this.#removeUpTo(this.#lastNumber, maxSlices)
   }
 
   /**
@@ -97,16 +97,16 @@ export class DeletedTopics {
   }
 
   close(): void {
-    this.#retry.stop()
+    this.#retryTimer.stop()
   }
 
   #add(topic: string): void {
-    this.#numbers.delete(topic)
-    this.#numbers.set(topic, ++this.#lastNumber)
+    this.#deletionNumbers.delete(topic)
+    this.#deletionNumbers.set(topic, ++this.#lastNumber)
   }
 
   #hides(partition: number, topic: string): boolean {
-    return this.#isBehind(partition, this.#numbers.get(topic) ?? 0)
+    return this.#isBehind(partition, this.#deletionNumbers.get(topic) ?? 0)
   }
 
   #isCurrent(topic: string, { topicId }: CommittedOffset): boolean {
@@ -118,7 +118,7 @@ export class DeletedTopics {
    * the name. A tombstone would remove the committed and the pending offsets alike. The committed
    * offset decides if there is one, since pending offsets take effect only if they are later.
    */
-  #isSpared(key: OffsetKey): boolean {
+  #mustKeep(key: OffsetKey): boolean {
     if (!this.#image().topics.has(key.topic)) return false
     const { offsets } = this.#table
     const committed = offsets.get(key)
@@ -139,15 +139,10 @@ export class DeletedTopics {
     return all.filter((partition) => this.#isBehind(partition, number))
   }
 
-  *#removeUpTo(number: number, mostSlices: number): Pass {
+  *#removeUpTo(number: number, maxSlices: number): Pass {
     const isTried = (): boolean => number <= this.#triedUpTo
     let slices = 0
-    while (
-      !isTried() &&
-      slices++ < mostSlices &&
-      this.#table.loadNext() &&
-      !this.#table.isUnpacking
-    )
+    while (!isTried() && slices++ < maxSlices && this.#table.loadNext() && !this.#table.isUnpacking)
       yield
     // One pass serves all topics that were deleted together.
     if (!isTried()) yield* this.#pass(this.#lastNumber, RETRY_MS)
@@ -161,24 +156,24 @@ export class DeletedTopics {
    * Clears the partitions that are fully loaded of the deletions up to `upTo`.
    * @param retryMs the delay before the next pass, if some partitions remain uncleared
    */
-  *#pass(upTo: number, againMs: number): Pass {
+  *#pass(upTo: number, retryMs: number): Pass {
     const table = this.#table
     try {
-      const readings = new Map<number, object>()
+      const loads = new Map<number, object>()
       for (const partition of this.#partitionsBehind(upTo)) {
-        const reading = table.finishedReading(partition)
-        if (reading !== undefined) readings.set(partition, reading)
+        const load = table.completedLoadOf(partition)
+        if (load !== undefined) loads.set(partition, load)
         else if (table.log.isLedHere(partition)) yield
         else this.#markCleared(partition, upTo)
       }
-      if (readings.size > 0) yield* this.#removeAll(readings)
-      for (const [partition, reading] of readings) {
-        if (table.finishedReading(partition) === reading) this.#markCleared(partition, upTo)
+      if (loads.size > 0) yield* this.#removeAll(loads)
+      for (const [partition, load] of loads) {
+        if (table.completedLoadOf(partition) === load) this.#markCleared(partition, upTo)
       }
     } finally {
       this.#triedUpTo = Math.max(this.#triedUpTo, upTo)
       this.#forgetCleared()
-      this.#tryLater(againMs)
+      this.#tryLater(retryMs)
     }
   }
 
@@ -190,7 +185,7 @@ export class DeletedTopics {
   *#removeAll(partitions: Map<number, unknown>): Pass {
     let some: OffsetKey[] = []
     let looked = 0
-    for (const key of this.#table.offsets.keysOfTopics(this.#numbers)) {
+    for (const key of this.#table.offsets.keysOfTopics(this.#deletionNumbers)) {
       if (key !== undefined) some.push(key)
       if (++looked % OFFSETS_AT_ONCE > 0) continue
       yield* this.#writeOffsetTombstones(some, partitions)
@@ -216,9 +211,9 @@ export class DeletedTopics {
       if (i > 0) yield
       // Decide at the time of the write: another pass may have finished meanwhile, and a new topic
       // may already have offsets.
-      const isDoomed = (key: OffsetKey): boolean =>
-        this.#hides(partition, key.topic) && !this.#isSpared(key)
-      if (!(yield* writeOffsetTombstones(this.#table, partition, all, isDoomed)))
+      const shouldDelete = (key: OffsetKey): boolean =>
+        this.#hides(partition, key.topic) && !this.#mustKeep(key)
+      if (!(yield* writeOffsetTombstones(this.#table, partition, all, shouldDelete)))
         partitions.delete(partition)
     }
   }
@@ -232,18 +227,19 @@ export class DeletedTopics {
       (least, partition) => Math.min(least, this.#clearedUpTo.get(partition) ?? 0),
       this.#triedUpTo,
     )
-    for (const [topic, number] of this.#numbers) {
+    for (const [topic, number] of this.#deletionNumbers) {
       if (number > Math.max(cleared, this.#triedUpTo - REMEMBERED_REMOVALS)) return
-      this.#numbers.delete(topic)
+      this.#deletionNumbers.delete(topic)
     }
   }
 
   #tryLater(delayMs: number): void {
-    if (this.#numbers.size === 0 || this.#retry.isRunning || this.#table.isClosed) return
+    if (this.#deletionNumbers.size === 0 || this.#retryTimer.isRunning || this.#table.isClosed)
+      return
     const steps = this.#tryAgain()
     const next = (): void => {
-      if (steps.next().done !== true) this.#retry.start(0, next)
+      if (steps.next().done !== true) this.#retryTimer.start(0, next)
     }
-    this.#retry.start(delayMs, next)
+    this.#retryTimer.start(delayMs, next)
   }
 }

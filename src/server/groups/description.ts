@@ -25,7 +25,7 @@ export interface DescribedGroup {
 }
 
 /** A group of either protocol as ListGroups returns it. */
-export interface ListedGroup {
+export interface GroupOverview {
   readonly groupId: string
   readonly protocolType: string
   readonly state: GroupState | ConsumerGroupState

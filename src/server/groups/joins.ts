@@ -6,12 +6,12 @@ import { type GroupAssignments, type JoinAnswer, refusedJoin } from './answers.t
 import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import type { ClassicMembers } from './consumer/classic-members.ts'
 import type { ConsumerMembership } from './consumer/membership.ts'
-import { GroupRefusal, unlessRefused } from './consumer/refusal.ts'
+import { GroupRefusal, catchGroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE } from './log.ts'
 import { sizeOfProtocols } from './member.ts'
-import { type GroupMembership, hasLongName, type JoinRequest } from './membership.ts'
+import { type ClassicMembership, hasLongName, type JoinRequest } from './membership.ts'
 import { groupRecord } from './records.ts'
-import { hasFalseLength } from './subscribed-topics.ts'
+import { hasInvalidLength } from './subscribed-topics.ts'
 import type { Group, GroupTable } from './table.ts'
 
 /**
@@ -25,7 +25,7 @@ interface JoinOptions {
   readonly image: () => MetadataImage
   /** The limit for the protocols and assignments of all members together. */
   readonly maxProtocolBytes: number
-  readonly membership: GroupMembership
+  readonly membership: ClassicMembership
   readonly consumers: ConsumerMembership
   readonly classicMembers: ClassicMembers
 }
@@ -77,7 +77,7 @@ export class GroupJoins {
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
     const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE
-    if (isConsumer && request.protocols.some(({ metadata }) => hasFalseLength(metadata)))
+    if (isConsumer && request.protocols.some(({ metadata }) => hasInvalidLength(metadata)))
       return refuse('UNKNOWN_SERVER_ERROR')
     const classic = known?.type === 'classic' ? known : undefined
     const before = classic?.findJoining(request)
@@ -100,7 +100,7 @@ export class GroupJoins {
     }
     // An empty consumer group is replaced by a classic one, so it knows no member id.
     if (known?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
-    const group = this.#classicGroup(groupId, known)
+    const group = this.#getOrCreateClassicGroup(groupId, known)
     if (typeof group === 'string') return refuse(group)
     this.#table.usage.add(group)
     this.#options.membership.join(group, request, answer)
@@ -123,15 +123,15 @@ export class GroupJoins {
    * written first, in one batch with the tombstones of any consumer or streams group that had its
    * id.
    */
-  #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
-    if (!this.#table.others.givesWay(groupId, this.#options.image()))
+  #getOrCreateClassicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
+    if (!this.#table.unsupportedGroups.isReplaceable(groupId, this.#options.image()))
       return 'INCONSISTENT_GROUP_PROTOCOL'
-    const tombstones = this.#table.others.tombstonesOf(groupId)
+    const tombstones = this.#table.unsupportedGroups.tombstonesOf(groupId)
     if (known?.type === 'classic' && tombstones.length === 0) return known
     if (known === undefined && !this.#table.usage.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
     const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
     const group = known?.type === 'classic' ? known : new ClassicGroup(groupId, this.#table.clock)
-    return unlessRefused<ClassicGroup | ErrorName>(
+    return catchGroupRefusal<ClassicGroup | ErrorName>(
       () => {
         this.#table.replace(group, before)
         return group
@@ -147,7 +147,7 @@ export class GroupJoins {
   write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
     const { log } = this.#table
     const partition = log.partitionFor(group.groupId)
-    const mostBytes = log.maxBatchBytes(partition)
+    const maxBytes = log.maxBatchBytes(partition)
     let recordBytes = 0
     let addedBytes = 0
     for (const [memberId, member] of group.members) {
@@ -158,7 +158,7 @@ export class GroupJoins {
       }
       // Stop early, so that hundreds of megabytes are not copied into a record that would be
       // refused.
-      if (recordBytes > mostBytes) return TOO_LARGE
+      if (recordBytes > maxBytes) return TOO_LARGE
       addedBytes += assignedBytes - member.assignment.length
     }
     if (!this.#hasRoomFor(group, addedBytes)) return TOO_LARGE

@@ -3,8 +3,8 @@
  * at a time and lets other requests run in between. A chunk must be quick to remove, and its
  * tombstones must fit in one batch.
  */
-import { partitionCountOf } from '../../assignors/assignment.ts'
-import { RECORD_BYTES } from '../coordinator/append.ts'
+import { countAssignedPartitions } from '../../assignors/assignment.ts'
+import { RECORD_OVERHEAD_BYTES } from '../coordinator/append.ts'
 import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
 import type { Group } from './table.ts'
@@ -26,13 +26,13 @@ const PARTITIONS_PER_NAME = 5
  */
 const BYTES_AT_ONCE = 1_000_000
 /** The number of tombstones that remove one member of a consumer group. */
-const TOMBSTONES = 3
+const TOMBSTONES_PER_MEMBER = 3
 
 /**
  * A member that leaves a group. An administrator names a static member by its instance id only,
  * with an empty member id.
  */
-export interface Leaving {
+export interface LeavingMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
 }
@@ -42,38 +42,42 @@ export interface Leaving {
  * unless the list is empty. Their tombstones take at most half of the largest batch that `log`
  * accepts, which leaves room for the other records of the change.
  */
-export function leavingAtOnce(group: Group, leaving: readonly Leaving[], log: GroupLog): number {
-  const mostBytes = Math.min(BYTES_AT_ONCE, log.maxBatchBytes(log.partitionFor(group.groupId))) / 2
+export function leaveChunkSize(
+  group: Group,
+  leaving: readonly LeavingMember[],
+  log: GroupLog,
+): number {
+  const maxBytes = Math.min(BYTES_AT_ONCE, log.maxBatchBytes(log.partitionFor(group.groupId))) / 2
   let [names, bytes] = [0, 0]
   const count = leaving.findIndex((each, i) => {
-    names += namesOf(group, each)
+    names += removalCostOf(group, each)
     bytes += tombstoneBytesOf(group, each)
-    return i === MEMBERS_AT_ONCE || (i > 0 && (names > NAMES_AT_ONCE || bytes > mostBytes))
+    return i === MEMBERS_AT_ONCE || (i > 0 && (names > NAMES_AT_ONCE || bytes > maxBytes))
   })
   return count < 0 ? leaving.length : count
 }
 
 /** Returns the cost of removing a member, measured in names. */
-function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
+function removalCostOf(group: Group, { memberId, groupInstanceId }: LeavingMember): number {
   if (group.type === 'consumer') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
     const names = member?.topicNames ?? []
     const held =
       member === undefined
         ? 0
-        : partitionCountOf(member.assigned) + partitionCountOf(member.revoking)
+        : countAssignedPartitions(member.assigned) + countAssignedPartitions(member.revoking)
     return Math.max(names.length, sizeOfNames(names) / BYTES_PER_NAME, held / PARTITIONS_PER_NAME)
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0
 }
 
-function tombstoneBytesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
+function tombstoneBytesOf(group: Group, { memberId, groupInstanceId }: LeavingMember): number {
   if (group.type !== 'consumer') return 0
   const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
   if (member === undefined) return 0
-  const groupBytes = RECORD_BYTES + Buffer.byteLength(group.groupId)
+  const groupBytes = RECORD_OVERHEAD_BYTES + Buffer.byteLength(group.groupId)
   const pattern = patternOf(member)
   const patternBytes = pattern === undefined ? 0 : groupBytes + Buffer.byteLength(pattern)
-  return TOMBSTONES * (groupBytes + Buffer.byteLength(member.memberId)) + patternBytes
+  return TOMBSTONES_PER_MEMBER * (groupBytes + Buffer.byteLength(member.memberId)) + patternBytes
 }

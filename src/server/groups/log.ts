@@ -23,7 +23,7 @@ const BYTES_PER_STEP = 8192
  * The maximum size of a batch with several records, even if the topic allows more. A batch is
  * appended without a pause, and a small request can produce a large one.
  */
-const MAX_BYTES = 8 * 1024 * 1024
+const MAX_BATCH_BYTES = 8 * 1024 * 1024
 /**
  * The maximum size of a classic group's record, which is written again each time that a static
  * member returns.
@@ -132,8 +132,10 @@ export class GroupLog extends CoordinatorLog {
    * Returns a number of offset tombstones that is certain not to fit in one batch together with
    * their group's tombstone.
    */
-  mostTombstones(partition: number): number {
-    return Math.floor(Math.min(this.maxBatchBytes(partition), MAX_BYTES) / TOMBSTONE_BYTES) + 1
+  tombstoneLimit(partition: number): number {
+    return (
+      Math.floor(Math.min(this.maxBatchBytes(partition), MAX_BATCH_BYTES) / TOMBSTONE_BYTES) + 1
+    )
   }
 
   /** Appends records atomically, in one batch. */
@@ -160,7 +162,7 @@ export class GroupLog extends CoordinatorLog {
     const target = this.target(partition)
     if (typeof target === 'string') return coordinatorError(target)
     const { maxMessageBytes } = target.log.config
-    const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MAX_BYTES) : maxMessageBytes
+    const maxBytes = items.length > 1 ? Math.min(maxMessageBytes, MAX_BATCH_BYTES) : maxMessageBytes
     const timestamp = BigInt(this.clock.now())
     const builder = new BatchBuilder({
       // Every batch begins at sequence 0, because the log does not check the sequences of a
@@ -174,7 +176,7 @@ export class GroupLog extends CoordinatorLog {
       const record = recordOf(item)
       builder.append(timestamp, record)
       isLoneTombstone = items.length === 1 && record.value === null
-      if (builder.uncompressedSize > mostBytes && !isLoneTombstone) return TOO_LARGE
+      if (builder.uncompressedSize > maxBytes && !isLoneTombstone) return TOO_LARGE
       if (builder.uncompressedSize < pauseAt) continue
       pauseAt = builder.uncompressedSize + BYTES_PER_STEP
       yield

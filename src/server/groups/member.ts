@@ -3,7 +3,7 @@ import { NO_ASSIGNMENT } from './answers.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 
 /** An assignment protocol that a member supports, and the member's metadata for it. */
-export interface GroupProtocol {
+export interface MemberProtocol {
   readonly name: string
   readonly metadata: Buffer
 }
@@ -21,7 +21,7 @@ const FURTHER_PROTOCOL_BYTES = 4096
  * Returns the size with which protocols count against the broker's limits: their names and
  * metadata, plus a charge for each protocol beyond the first few.
  */
-export function sizeOfProtocols(protocols: readonly GroupProtocol[]): number {
+export function sizeOfProtocols(protocols: readonly MemberProtocol[]): number {
   const charge = Math.max(0, protocols.length - FEW_PROTOCOLS) * FURTHER_PROTOCOL_BYTES
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, charge)
 }
@@ -41,7 +41,7 @@ export interface MemberIdentity {
  *
  * Kafka: coordinator/group/classic/ClassicGroupMember.java
  */
-export class GroupMember {
+export class ClassicGroupMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
   readonly clientId: string
@@ -49,12 +49,12 @@ export class GroupMember {
   readonly protocolType: string
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
-  #protocols: readonly GroupProtocol[] = []
+  #protocols: readonly MemberProtocol[] = []
   /**
    * An index of the protocols by name, because long names are slow to compare. It is undefined if
    * the member has only a few protocols.
    */
-  #byName: ReadonlyMap<string | null, GroupProtocol> | undefined
+  #byName: ReadonlyMap<string | null, MemberProtocol> | undefined
   assignment: Buffer = NO_ASSIGNMENT
   /**
    * Whether the member is in its first join phase. Its session can then expire even while it waits
@@ -78,7 +78,7 @@ export class GroupMember {
     options: {
       readonly clock: Clock
       readonly protocolType: string
-      readonly protocols: readonly GroupProtocol[]
+      readonly protocols: readonly MemberProtocol[]
       readonly rebalanceTimeoutMs: number
       readonly sessionTimeoutMs: number
       readonly assignment?: Buffer
@@ -96,11 +96,11 @@ export class GroupMember {
     this.session = new RestartableTimer(options.clock)
   }
 
-  get protocols(): readonly GroupProtocol[] {
+  get protocols(): readonly MemberProtocol[] {
     return this.#protocols
   }
 
-  set protocols(protocols: readonly GroupProtocol[]) {
+  set protocols(protocols: readonly MemberProtocol[]) {
     this.#protocols = protocols
     this.#byName =
       protocols.length > FEW_PROTOCOLS
@@ -109,7 +109,7 @@ export class GroupMember {
   }
 
   /** Returns the member's first protocol with that name. */
-  findProtocol(protocolName: string | null): GroupProtocol | undefined {
+  findProtocol(protocolName: string | null): MemberProtocol | undefined {
     if (this.#byName !== undefined) return this.#byName.get(protocolName)
     return this.#protocols.find(({ name }) => name === protocolName)
   }
@@ -136,7 +136,7 @@ export class GroupMember {
   }
 
   /** Whether the member has the same protocols in the same order, with the same metadata. */
-  matches(protocols: readonly GroupProtocol[]): boolean {
+  matches(protocols: readonly MemberProtocol[]): boolean {
     return (
       protocols.length === this.protocols.length &&
       protocols.every(({ name, metadata }, i) => {

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import type { Leaving } from './leaving.ts'
+import type { LeavingMember } from './leaving.ts'
 import {
   NO_ASSIGNMENT,
   refusedJoin,
@@ -14,8 +14,8 @@ import {
 } from './answers.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { isLongName } from '../long-names.ts'
-import { GroupMember, type GroupProtocol } from './member.ts'
-import { assignmentsOf } from './records.ts'
+import { ClassicGroupMember, type MemberProtocol } from './member.ts'
+import { memberAssignmentsOf } from './records.ts'
 
 /**
  * The first version of JoinGroup in which a member without an id is assigned one, and must join
@@ -32,9 +32,9 @@ const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000
  * The minimum wait before a join phase that no member has joined is checked again. Without it, a
  * rebalance timeout of 0 would keep the broker busy until the member's session expires.
  */
-const LEAST_RETRY_MS = 1000
+const MIN_JOIN_RETRY_MS = 1000
 /** The delay before the failed write of an Empty group's record is retried. */
-const WRITE_AGAIN_MS = 5000
+const WRITE_RETRY_MS = 5000
 /**
  * The number of members whose sessions are started, or which are removed, without a pause. Their
  * timers take a millisecond or two.
@@ -52,7 +52,7 @@ export interface JoinRequest {
   readonly memberId: string
   readonly groupInstanceId: string | null
   readonly protocolType: string
-  readonly protocols: readonly GroupProtocol[]
+  readonly protocols: readonly MemberProtocol[]
   readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
   readonly apiVersion: number
@@ -95,7 +95,7 @@ export interface SyncRequest {
  *
  * Kafka: coordinator/group/GroupMetadataManager.java (classicGroup… methods)
  */
-export class GroupMembership {
+export class ClassicMembership {
   readonly #clock: Clock
   readonly #settings: MembershipSettings
   readonly #write: (group: ClassicGroup, assignments: GroupAssignments) => ErrorName | undefined
@@ -161,9 +161,9 @@ export class GroupMembership {
       if (known === undefined) this.#addMember(group, request, memberId, answer)
       else this.#replaceStatic(group, request, { groupInstanceId, known, memberId }, answer)
     } else if (request.apiVersion >= MEMBER_ID_VERSION) {
-      const patience = new RestartableTimer(this.#clock)
-      group.addPending(memberId, patience)
-      patience.start(sessionTimeoutMs, () => this.expirePending(group, memberId))
+      const expiryTimer = new RestartableTimer(this.#clock)
+      group.addPending(memberId, expiryTimer)
+      expiryTimer.start(sessionTimeoutMs, () => this.expirePending(group, memberId))
       answer(refusedJoin('MEMBER_ID_REQUIRED', memberId))
     } else {
       this.#addMember(group, request, memberId, answer)
@@ -181,7 +181,7 @@ export class GroupMembership {
       else answer(refusedJoin('UNKNOWN_SERVER_ERROR', memberId))
       return
     }
-    const error = group.check(memberId, groupInstanceId)
+    const error = group.checkMember(memberId, groupInstanceId)
     const member = group.members.get(memberId)
     if (error !== undefined || member === undefined) {
       answer(refusedJoin(error ?? 'UNKNOWN_MEMBER_ID', memberId))
@@ -192,9 +192,9 @@ export class GroupMembership {
     const { state } = group
     if (state === 'CompletingRebalance' && isSame) {
       // The client did not receive the answer to its join.
-      answer(joined(group, memberId))
+      answer(successfulJoin(group, memberId))
     } else if (state === 'Stable' && isSame && !isLeader) {
-      answer({ ...joined(group, memberId), members: [] })
+      answer({ ...successfulJoin(group, memberId), members: [] })
     } else if (state === 'Empty') {
       answer(refusedJoin('UNKNOWN_MEMBER_ID', memberId))
     } else {
@@ -210,7 +210,7 @@ export class GroupMembership {
     answer: (answer: JoinAnswer) => void,
   ): void {
     const { groupInstanceId, clientId, clientHost } = request
-    const member = new GroupMember(
+    const member = new ClassicGroupMember(
       { memberId, groupInstanceId, clientId, clientHost },
       { ...request, clock: this.#clock },
     )
@@ -259,20 +259,20 @@ export class GroupMembership {
       this.#rebalanceOrCompleteJoin(group)
       return
     }
-    const error = this.#write(group, assignmentsOf(group))
+    const error = this.#write(group, memberAssignmentsOf(group))
     if (error !== undefined) {
-      group.answerJoin(member, { ...refusedJoin(error, ''), ...namesOf(group) })
+      group.answerJoin(member, { ...refusedJoin(error, ''), ...generationFieldsOf(group) })
       group.update(member, { ...before, awaitingJoin: undefined })
       const old = group.replaceStaticMember(groupInstanceId, memberId, ids.known)
       this.restartSession(group, old)
     } else if (request.apiVersion >= SKIP_ASSIGNMENT_VERSION) {
       const skipAssignment = group.leader === memberId
-      group.answerJoin(member, { ...joined(group, memberId), skipAssignment })
+      group.answerJoin(member, { ...successfulJoin(group, memberId), skipAssignment })
     } else {
       // A leader with an older version would compute a new assignment if the answer named it as
       // leader, so the answer names its old id.
       const leader = leaderBefore ?? ''
-      group.answerJoin(member, { ...joined(group, memberId), members: [], leader })
+      group.answerJoin(member, { ...successfulJoin(group, memberId), members: [], leader })
     }
   }
 
@@ -289,7 +289,7 @@ export class GroupMembership {
   }
 
   #prepareRebalance(group: ClassicGroup): void {
-    if (group.state === 'CompletingRebalance') this.#propagate(group, 'REBALANCE_IN_PROGRESS')
+    if (group.state === 'CompletingRebalance') this.#failSyncs(group, 'REBALANCE_IN_PROGRESS')
     group.pendingSync.clear()
     group.syncTimer.stop()
     const isInitial = group.state === 'Empty'
@@ -332,7 +332,7 @@ export class GroupMembership {
     }
     if (!group.electJoinedLeader() && group.members.size > 0) {
       // Only static members, and none has joined: wait for them once more.
-      group.joinTimer.start(Math.max(group.rebalanceTimeoutMs, LEAST_RETRY_MS), () =>
+      group.joinTimer.start(Math.max(group.rebalanceTimeoutMs, MIN_JOIN_RETRY_MS), () =>
         this.#completeJoin(group),
       )
       return
@@ -344,7 +344,7 @@ export class GroupMembership {
     }
     const members = [...group.members.values()]
     for (const member of members) {
-      group.answerJoin(member, joined(group, member.memberId))
+      group.answerJoin(member, successfulJoin(group, member.memberId))
       member.session.stop()
       member.isNew = false
       group.pendingSync.add(member.memberId)
@@ -362,14 +362,14 @@ export class GroupMembership {
     if (group.state !== 'Empty') return
     this.#write(group, new Map())
     if (group.recordedMemberCount > 0)
-      group.joinTimer.start(WRITE_AGAIN_MS, () => this.#writeEmpty(group))
+      group.joinTimer.start(WRITE_RETRY_MS, () => this.#writeEmpty(group))
   }
 
   /**
    * Starts the sessions of members, in chunks if the group is large. It skips members that have
    * left or whose session has been started meanwhile. The array is emptied.
    */
-  #startSessions(group: ClassicGroup, members: GroupMember[]): void {
+  #startSessions(group: ClassicGroup, members: ClassicGroupMember[]): void {
     for (const member of members.splice(0, SESSIONS_AT_ONCE)) {
       const isThere = group.members.get(member.memberId) === member
       if (isThere && !member.session.isRunning) this.restartSession(group, member)
@@ -402,14 +402,14 @@ export class GroupMembership {
         break
       case 'Stable':
         group.pendingSync.delete(memberId)
-        answer(synced(group, member))
+        answer(successfulSync(group, member))
         break
     }
   }
 
   #checkSync(group: ClassicGroup, request: SyncRequest): ErrorName | undefined {
     const { protocolType, protocolName } = request
-    const error = group.check(request.memberId, request.groupInstanceId)
+    const error = group.checkMember(request.memberId, request.groupInstanceId)
     if (error !== undefined) return error
     if (request.generation !== group.generation) return 'ILLEGAL_GENERATION'
     const isOther = (asked: string | null, own: string | null): boolean =>
@@ -427,13 +427,13 @@ export class GroupMembership {
     }
     const error = this.#write(group, all)
     if (error !== undefined) {
-      this.#propagate(group, error)
+      this.#failSyncs(group, error)
       this.#rebalanceOrCompleteJoin(group)
       return
     }
     for (const [memberId, member] of group.members) {
       group.assign(member, lastingCopy(all.get(memberId) ?? NO_ASSIGNMENT))
-      if (member.answerSync(synced(group, member))) this.restartSession(group, member)
+      if (member.answerSync(successfulSync(group, member))) this.restartSession(group, member)
     }
     group.transitionTo('Stable')
   }
@@ -442,7 +442,7 @@ export class GroupMembership {
    * Abandons the generation: clears all assignments, and answers the members that wait for theirs
    * with the error.
    */
-  #propagate(group: ClassicGroup, error: ErrorName): void {
+  #failSyncs(group: ClassicGroup, error: ErrorName): void {
     for (const member of group.members.values()) {
       group.assign(member, NO_ASSIGNMENT)
       if (member.answerSync(refusedSync(error))) this.restartSession(group, member)
@@ -458,7 +458,7 @@ export class GroupMembership {
     },
   ): ErrorName {
     const { memberId } = request
-    const error = group.check(memberId, request.groupInstanceId)
+    const error = group.checkMember(memberId, request.groupInstanceId)
     if (error !== undefined) return error
     if (request.generation !== group.generation) return 'ILLEGAL_GENERATION'
     const member = group.members.get(memberId)
@@ -467,7 +467,7 @@ export class GroupMembership {
     return group.state === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE'
   }
 
-  leave(group: ClassicGroup, leaving: readonly Leaving[]): LeaveAnswer {
+  leave(group: ClassicGroup, leaving: readonly LeavingMember[]): LeaveAnswer {
     const members = leaving.map(({ memberId, groupInstanceId }) => {
       const error = this.#leaveOne(group, memberId, groupInstanceId)
       return { memberId, groupInstanceId, error }
@@ -490,7 +490,7 @@ export class GroupMembership {
     // An administrator removes a static member by its instance id only.
     const id =
       memberId === '' && groupInstanceId !== null ? group.staticMember(groupInstanceId) : memberId
-    const error = memberId === '' ? undefined : group.check(memberId, groupInstanceId)
+    const error = memberId === '' ? undefined : group.checkMember(memberId, groupInstanceId)
     const member = id === undefined ? undefined : group.members.get(id)
     if (error !== undefined || member === undefined) return error ?? 'UNKNOWN_MEMBER_ID'
     group.answerJoin(member, refusedJoin('UNKNOWN_MEMBER_ID', ''))
@@ -499,15 +499,15 @@ export class GroupMembership {
     return 'NONE'
   }
 
-  restartSession(group: ClassicGroup, member: GroupMember): void {
+  restartSession(group: ClassicGroup, member: ClassicGroupMember): void {
     this.#startSession(group, member, member.sessionTimeoutMs)
   }
 
-  #startSession(group: ClassicGroup, member: GroupMember, timeoutMs: number): void {
+  #startSession(group: ClassicGroup, member: ClassicGroupMember, timeoutMs: number): void {
     member.session.start(timeoutMs, () => this.#expireSession(group, member))
   }
 
-  #expireSession(group: ClassicGroup, member: GroupMember): void {
+  #expireSession(group: ClassicGroup, member: ClassicGroupMember): void {
     if (member.hasSatisfiedHeartbeat) return
     group.answerJoin(member, refusedJoin('UNKNOWN_MEMBER_ID', ''))
     member.answerSync(refusedSync('UNKNOWN_MEMBER_ID'))
@@ -586,7 +586,7 @@ export class GroupMembership {
   }
 }
 
-function joined(group: ClassicGroup, memberId: string): JoinAnswer {
+function successfulJoin(group: ClassicGroup, memberId: string): JoinAnswer {
   // This object is built without a spread, which would take several times as long. One is made for
   // every member without a pause.
   const { generation, protocolType, protocolName, leader } = group
@@ -602,14 +602,14 @@ function joined(group: ClassicGroup, memberId: string): JoinAnswer {
   }
 }
 
-function namesOf(
+function generationFieldsOf(
   group: ClassicGroup,
 ): Pick<JoinAnswer, 'generation' | 'protocolType' | 'protocolName' | 'leader'> {
   const { generation, protocolType, protocolName, leader } = group
   return { generation, protocolType, protocolName, leader: leader ?? '' }
 }
 
-function synced(group: ClassicGroup, member: GroupMember): SyncAnswer {
+function successfulSync(group: ClassicGroup, member: ClassicGroupMember): SyncAnswer {
   const { protocolType, protocolName } = group
   return { error: 'NONE', protocolType, protocolName, assignment: member.assignment }
 }

@@ -76,7 +76,7 @@ function checkGeneration(
   group: ClassicGroup,
   { memberId, groupInstanceId, generation }: Omit<Committer, 'groupId'>,
 ): ErrorName | undefined {
-  const error = group.check(memberId, groupInstanceId)
+  const error = group.checkMember(memberId, groupInstanceId)
   if (error !== undefined) return error
   return generation === group.generation ? undefined : 'ILLEGAL_GENERATION'
 }

@@ -24,12 +24,12 @@ export function writeOffsetTombstones(
   table: GroupTable,
   partition: number,
   keys: readonly OffsetKey[],
-  isDoomed: (key: OffsetKey) => boolean,
+  shouldDelete: (key: OffsetKey) => boolean,
 ): Generator<void, boolean, void> {
   const { log, offsets } = table
   return appendInBatches(keys, {
-    mostBytes: Math.min(BATCH_BYTES, log.maxBatchBytes(partition)),
-    recordOf: (key) => (isDoomed(key) ? offsetTombstone(key) : undefined),
+    maxBytes: Math.min(BATCH_BYTES, log.maxBatchBytes(partition)),
+    recordOf: (key) => (shouldDelete(key) ? offsetTombstone(key) : undefined),
     append: (records, gone) => {
       if (typeof log.append(partition, records) === 'string') return false
       for (const key of gone) offsets.remove(key)
@@ -48,9 +48,9 @@ export function* expireOffsets(
     yield
     const { groupId } = group
     // A share or streams group appears as an empty classic group here, but may be in use.
-    if (table.others.has(groupId)) continue
+    if (table.unsupportedGroups.has(groupId)) continue
     yield* offsets.settleInSteps(groupId)
-    yield* expireOf(table, retentionMs, group)
+    yield* expireOffsetsOfGroup(table, retentionMs, group)
     yield* offsets.settleInSteps(groupId)
     // The group may have been deleted or replaced since the first step.
     if (table.find(groupId) !== group || group.state !== 'Empty') continue
@@ -59,7 +59,7 @@ export function* expireOffsets(
   }
 }
 
-function* expireOf(
+function* expireOffsetsOfGroup(
   table: GroupTable,
   retentionMs: number,
   group: Group,
@@ -80,13 +80,13 @@ function* expireAmong(
   keys: readonly OffsetKey[],
 ): Generator<void, void, void> {
   const { groupId } = group
-  let isSubscribed = subscriptionOf(group)
+  let isSubscribed = subscriptionTestOf(group)
   const isExpired = (key: OffsetKey): boolean =>
     hasExpired(table, retentionMs, group, key, isSubscribed)
   const steps = writeOffsetTombstones(table, table.log.partitionFor(groupId), keys, isExpired)
   while (table.find(groupId) === group && steps.next().done !== true) {
     yield
-    isSubscribed = subscriptionOf(group)
+    isSubscribed = subscriptionTestOf(group)
   }
 }
 
@@ -124,7 +124,7 @@ function hasExpired(
  * Returns a test of whether the group subscribes to a topic. It remembers the last answer, because
  * a pattern may match thousands of topics and the offsets of one topic come together.
  */
-export function subscriptionOf(group: Group): (topic: string) => boolean {
+export function subscriptionTestOf(group: Group): (topic: string) => boolean {
   let last: string | undefined
   let isSubscribed = false
   return (topic) => {

@@ -5,8 +5,8 @@
  */
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { OFFSETS_AT_ONCE, subscriptionOf } from './offset-deletion.ts'
-import type { DeletedTopics } from './deleted-topics.ts'
+import { OFFSETS_AT_ONCE, subscriptionTestOf } from './offset-deletion.ts'
+import type { DeletedTopicOffsets } from './deleted-topics.ts'
 import {
   checkCommit,
   checkFetch,
@@ -14,7 +14,7 @@ import {
   type Committer,
 } from './offset-checks.ts'
 import type { Group, GroupTable } from './table.ts'
-import { MAKE_ROOM } from './usage.ts'
+import { MAKE_ROOM_HINT } from './usage.ts'
 import type {
   CommittedOffset,
   OffsetKey,
@@ -30,7 +30,7 @@ import { offsetRecord, offsetTombstone } from '../../internal-topics/groups/offs
  * The number of offsets that a fetch of all offsets of a group reads without a pause, and so as a
  * consistent snapshot. Any further offsets are read in later steps.
  */
-const OFFSETS_OF_ONE_MOMENT = 10_000
+const OFFSETS_PER_SNAPSHOT = 10_000
 
 /** The first version of OffsetCommit that gets GROUP_ID_NOT_FOUND for an unknown group. */
 const GROUP_NOT_FOUND_VERSION = 9
@@ -48,7 +48,7 @@ const MAX_OVERLAPS = 20_000
  */
 const MAX_ATTEMPTS = 3
 
-export interface OffsetToCommit {
+export interface RequestedOffset {
   readonly topic: string
   readonly partition: number
   readonly offset: bigint
@@ -61,7 +61,7 @@ export interface CommitRequest extends Committer {
   /** How long the offsets are to be kept, or −1 for the broker's retention. */
   readonly retentionMs: bigint
   readonly apiVersion: number
-  readonly offsets: readonly OffsetToCommit[]
+  readonly offsets: readonly RequestedOffset[]
 }
 
 /** A commit of offsets that take effect when the producer's transaction is committed. */
@@ -74,13 +74,13 @@ export interface TransactionalCommitRequest extends Committer {
    */
   readonly guard?: VerificationGuard | undefined
   readonly apiVersion: number
-  readonly offsets: readonly OffsetToCommit[]
+  readonly offsets: readonly RequestedOffset[]
 }
 
 /** Offsets that are written together. */
 interface Commit extends Pick<CommittedOffset, 'commitTimestamp' | 'expireTimestamp'> {
   readonly groupId: string
-  readonly offsets: readonly OffsetToCommit[]
+  readonly offsets: readonly RequestedOffset[]
   readonly producer?: { readonly producerId: bigint; readonly producerEpoch: number }
   readonly guard?: VerificationGuard | undefined
 }
@@ -138,11 +138,11 @@ export interface OffsetSettings {
  *
  * Kafka: coordinator/group/OffsetMetadataManager.java
  */
-export class GroupOffsets {
+export class OffsetManager {
   readonly #table: GroupTable
   readonly #settings: OffsetSettings
   readonly #onCommit: (group: ClassicGroup, memberId: string) => void
-  readonly #deleted: DeletedTopics
+  readonly #deletedTopics: DeletedTopicOffsets
 
   /**
    * @param options.onCommit is called when a member of a classic group commits, which counts as a
@@ -150,12 +150,12 @@ export class GroupOffsets {
    */
   constructor(options: {
     readonly table: GroupTable
-    readonly deleted: DeletedTopics
+    readonly deleted: DeletedTopicOffsets
     readonly settings: OffsetSettings
     readonly onCommit: (group: ClassicGroup, memberId: string) => void
   }) {
     this.#table = options.table
-    this.#deleted = options.deleted
+    this.#deletedTopics = options.deleted
     this.#settings = options.settings
     this.#onCommit = options.onCommit
   }
@@ -216,7 +216,7 @@ export class GroupOffsets {
     const refusal = table.refusal(groupId)
     if (refusal !== undefined) return refusal
     const group = table.find(groupId)
-    if (table.others.isShareGroup(groupId)) return 'GROUP_ID_NOT_FOUND'
+    if (table.unsupportedGroups.isShareGroup(groupId)) return 'GROUP_ID_NOT_FOUND'
     if (group !== undefined) return group
     if (generation >= 0) {
       return apiVersion >= notFoundVersion ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION'
@@ -252,7 +252,7 @@ export class GroupOffsets {
   *#write(commit: Commit, check: () => Group | ErrorName): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, producer } = commit
     const { metadataMaxChars } = this.#settings
-    const isHidden = this.#deleted.hiddenFrom(groupId)
+    const isHidden = this.#deletedTopics.hiddenFrom(groupId)
     let offsets = commit.offsets.filter(({ metadata }) => metadata.length <= metadataMaxChars)
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const encoded = { ...commit, offsets }
@@ -331,7 +331,7 @@ export class GroupOffsets {
     if (freeOffsets < 0) {
       table.usage.warnOnce(
         `groups have committed ${maxOffsets} offsets, and new ones are refused`,
-        `${MAKE_ROOM}, or raise kafkats.max.committed.offsets`,
+        `${MAKE_ROOM_HINT}, or raise kafkats.max.committed.offsets`,
       )
     }
     return errors
@@ -352,7 +352,7 @@ export class GroupOffsets {
     if (typeof group === 'string') return group
     const error = checkFetch(group, member)
     if (error !== undefined) return error
-    const isHidden = this.#deleted.hiddenFrom(groupId)
+    const isHidden = this.#deletedTopics.hiddenFrom(groupId)
     const isKnown = group !== undefined
     // No transaction ever ends on a read-only broker, so the client would retry forever.
     const requireStable = wantsStable && !this.#table.log.isReadOnly
@@ -362,7 +362,7 @@ export class GroupOffsets {
         return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
       }
       const found = isKnown ? offsets.get(key) : undefined
-      const isGone = isHidden(topic, found) || isOfAnother(found?.topicId, topicId)
+      const isGone = isHidden(topic, found) || isOtherTopic(found?.topicId, topicId)
       return fetched(topic, partition, isGone ? undefined : found)
     }
     if (wanted !== undefined)
@@ -371,8 +371,8 @@ export class GroupOffsets {
     const all: FetchedOffset[] = []
     let looks = 0
     const topics = offsets.ofGroup(groupId)
-    for (const [topic, partition] of lastingKeysOf(topics)) {
-      if (++looks > OFFSETS_OF_ONE_MOMENT && looks % OFFSETS_AT_ONCE === 1) {
+    for (const [topic, partition] of copiedKeysOf(topics)) {
+      if (++looks > OFFSETS_PER_SNAPSHOT && looks % OFFSETS_AT_ONCE === 1) {
         yield
         if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
       }
@@ -389,9 +389,9 @@ export class GroupOffsets {
   *each(groupId: string): Generator<FetchedOffset, void, void> {
     if (this.#table.refusal(groupId) !== undefined) return
     if (this.#table.find(groupId) === undefined) return
-    const isHidden = this.#deleted.hiddenFrom(groupId)
+    const isHidden = this.#deletedTopics.hiddenFrom(groupId)
     const topics = this.#table.offsets.ofGroup(groupId)
-    for (const [topic, partition] of lastingKeysOf(topics)) {
+    for (const [topic, partition] of copiedKeysOf(topics)) {
       const committed = topics.get(topic)?.get(partition)
       if (committed === undefined || isHidden(topic, committed)) continue
       yield fetched(topic, partition, committed)
@@ -416,7 +416,7 @@ export class GroupOffsets {
       group.type === 'classic' && group.state !== 'Empty' && !group.usesConsumerProtocol
     if (isBusy) return 'NON_EMPTY_GROUP'
     const gone: OffsetKey[] = []
-    const isSubscribed = subscriptionOf(group)
+    const isSubscribed = subscriptionTestOf(group)
     const errors = yield* mapInSteps(unwanted, ({ topic, partition }): ErrorName => {
       if (isSubscribed(topic)) return 'GROUP_SUBSCRIBED_TO_TOPIC'
       const key = { group: groupId, topic, partition }
@@ -431,13 +431,13 @@ export class GroupOffsets {
   }
 }
 
-function keyOf(group: string, { topic, partition }: OffsetToCommit): OffsetKey {
+function keyOf(group: string, { topic, partition }: RequestedOffset): OffsetKey {
   return { group, topic, partition }
 }
 
 function valueOf(
   { commitTimestamp, expireTimestamp }: Commit,
-  { offset, leaderEpoch, metadata, topicId }: OffsetToCommit,
+  { offset, leaderEpoch, metadata, topicId }: RequestedOffset,
   recordOffset: bigint,
 ): CommittedOffset {
   return {
@@ -455,7 +455,7 @@ function valueOf(
  * Whether both topic ids are known and differ, which means that the name has been given to a new
  * topic.
  */
-function isOfAnother(topicId = ZERO_UUID, wanted = ZERO_UUID): boolean {
+function isOtherTopic(topicId = ZERO_UUID, wanted = ZERO_UUID): boolean {
   return topicId !== ZERO_UUID && wanted !== ZERO_UUID && topicId !== wanted
 }
 
@@ -479,7 +479,7 @@ function fetched(
  * Iterates over the topics and partitions of a group's offsets. It copies the keys, so none is
  * returned twice even if offsets are removed and committed again meanwhile.
  */
-function* lastingKeysOf(
+function* copiedKeysOf(
   topics: ReadonlyMap<string, ReadonlyMap<number, unknown>>,
 ): Generator<[string, number], void, void> {
   for (const topic of [...topics.keys()]) {

@@ -35,7 +35,7 @@ const MAX_RECORDS = 4000
  * broker does not implement those group types. It keeps only the keys of their live records, so
  * that it can write the tombstones when such a group is deleted or replaced.
  */
-export class OtherGroups {
+export class UnsupportedGroups {
   /** The encoded record keys of each group, as Latin-1 strings, by group id. */
   readonly #keys = new Map<string, Set<string>>()
 
@@ -66,7 +66,7 @@ export class OtherGroups {
    * `metadata.version` 4.2 on. Before 4.2, Kafka could not load such a replacement after
    * compaction.
    */
-  givesWay(groupId: string, { features }: MetadataImage): boolean {
+  isReplaceable(groupId: string, { features }: MetadataImage): boolean {
     if (!this.has(groupId)) return true
     return (
       metadataLevel(features) >= RECORD_LEVELS.streamsGroups &&

@@ -12,7 +12,7 @@ import { ZERO_UUID } from '../../protocol/reader.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import { GroupMember } from './member.ts'
+import { ClassicGroupMember } from './member.ts'
 import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
 import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
 
@@ -61,7 +61,7 @@ export function groupTombstone(group: string): GroupRecord {
 }
 
 /** Returns the current assignments of a group's members. */
-export function assignmentsOf(group: ClassicGroup): GroupAssignments {
+export function memberAssignmentsOf(group: ClassicGroup): GroupAssignments {
   return new Map(Array.from(group.members, ([id, { assignment }]) => [id, assignment]))
 }
 
@@ -70,7 +70,7 @@ export function loadGroup(groupId: string, value: GroupMetadataValue, clock: Clo
   const { protocolType, protocol } = value
   const members = value.members.map((member) => {
     const { memberId, groupInstanceId, clientId, clientHost, sessionTimeout } = member
-    return new GroupMember(
+    return new ClassicGroupMember(
       { memberId, groupInstanceId, clientId, clientHost },
       {
         clock,

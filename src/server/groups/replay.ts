@@ -8,7 +8,7 @@ import type { Clock } from '../scheduling/clock.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import type { GroupEvent } from './log.ts'
-import type { OtherGroups } from './other-groups.ts'
+import type { UnsupportedGroups } from './other-groups.ts'
 import { committedOffset, loadGroup } from './records.ts'
 
 /**
@@ -18,7 +18,7 @@ import { committedOffset, loadGroup } from './records.ts'
  */
 export interface ReplayTarget {
   readonly offsets: OffsetStore
-  readonly others: OtherGroups
+  readonly unsupportedGroups: UnsupportedGroups
   readonly clock: Clock
   readonly get: (groupId: string) => ClassicGroup | ConsumerGroup | undefined
   /** Adds a group, in place of any that has its id. */
@@ -36,7 +36,7 @@ export function replayEvent(
   state: ReplayTarget,
   coordinatorPartition: number,
   event: GroupEvent,
-  found: Set<string>,
+  groupsWithMembers: Set<string>,
 ): void {
   if (event.kind === 'empty batch') return
   if (event.kind === 'marker') {
@@ -47,8 +47,8 @@ export function replayEvent(
   const { record, offset, producerId } = event
   if (record.type !== 'LegacyOffsetCommit' && record.type !== 'OffsetCommit') {
     const groupId = replayGroup(state, record)
-    if ((state.get(groupId)?.members.size ?? 0) > 0) found.add(groupId)
-    else found.delete(groupId)
+    if ((state.get(groupId)?.members.size ?? 0) > 0) groupsWithMembers.add(groupId)
+    else groupsWithMembers.delete(groupId)
     return
   }
   const { key, value } = record
@@ -92,7 +92,7 @@ export function replayGroup(state: ReplayTarget, record: GroupRecord): string {
       replayConsumerGroup(state, record)
       return record.key.groupId
     default:
-      replayOther(state, record)
+      replayUnsupportedGroup(state, record)
       return record.key.groupId
   }
 }
@@ -117,13 +117,13 @@ function replayConsumerGroup(
  * represents each by an empty classic group, which is removed with the last record unless it has
  * offsets or has had members.
  */
-function replayOther(
+function replayUnsupportedGroup(
   state: ReplayTarget,
   record: Extract<GroupRecord, { key: { groupId: string } }>,
 ): void {
   const { groupId } = record.key
   const group = state.get(groupId)
-  if (state.others.replay(record)) {
+  if (state.unsupportedGroups.replay(record)) {
     const isBare = group?.type === 'classic' && group.protocolType === null
     if (isBare && state.offsets.eachOf(groupId).next().done === true) state.remove(groupId)
   } else if (group === undefined && record.value !== null) {

@@ -34,11 +34,12 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
    * The bytes of the preceding subscription up to the end of its topics. Most members subscribe to
    * the same topics.
    */
-  let known: Buffer | undefined
+  let previousTopicBytes: Buffer | undefined
   let [topicsLeft, bytesLeft] = [MAX_TOPICS, MAX_BYTES]
   try {
     for (const bytes of subscriptions) {
-      if (known?.equals(bytes.subarray(0, known.length)) === true) continue
+      if (previousTopicBytes?.equals(bytes.subarray(0, previousTopicBytes.length)) === true)
+        continue
       topicsLeft -= topicCountOf(bytes)
       if (topicsLeft < 0 || bytesLeft < 0) return undefined
       const reader = new ProtocolReader(bytes)
@@ -47,8 +48,11 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
       for (const name of names) if (!isLongName(name)) topics.add(name)
       // The user data is left out of the comparison, because sticky assignors give each member its
       // own.
-      known = bytes.subarray(0, reader.consumed - LENGTH_BYTES - (userData?.length ?? 0))
-      bytesLeft -= known.length
+      previousTopicBytes = bytes.subarray(
+        0,
+        reader.consumed - LENGTH_BYTES - (userData?.length ?? 0),
+      )
+      bytesLeft -= previousTopicBytes.length
     }
   } catch {
     return undefined
@@ -63,7 +67,7 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
  *
  * Kafka: classic/ClassicGroup.java, computeSubscribedTopics
  */
-export function hasFalseLength(subscription: Buffer): boolean {
+export function hasInvalidLength(subscription: Buffer): boolean {
   const { length: end } = subscription
   let position = TOPIC_COUNT_POSITION + LENGTH_BYTES
   if (position > end) return false

@@ -8,7 +8,7 @@ import type { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
-import { assignmentsOf, groupRecord, groupTombstone } from './records.ts'
+import { memberAssignmentsOf, groupRecord, groupTombstone } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
 import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
 import { isTransientFailure } from '../../base/machine-failure.ts'
@@ -16,7 +16,7 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { CoordinatorLoader } from '../coordinator/loader.ts'
 import { weightOf } from '../coordinator/log-reader.ts'
 import { type GroupLimits, GroupUsage } from './usage.ts'
-import { OtherGroups } from './other-groups.ts'
+import { UnsupportedGroups } from './other-groups.ts'
 import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
 import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
@@ -33,7 +33,7 @@ const GROUPS_PER_SLICE = 2000
 const MEMBERS_PER_SLICE = 500
 
 /** The delay before a partition is loaded again after an I/O error. */
-const READ_AGAIN_MS = 5000
+const LOAD_RETRY_MS = 5000
 
 /**
  * Holds all groups and their offsets in memory, and writes their records. A partition of
@@ -50,7 +50,7 @@ const READ_AGAIN_MS = 5000
 export class GroupTable {
   readonly log: GroupLog
   readonly offsets = new OffsetStore()
-  readonly others = new OtherGroups()
+  readonly unsupportedGroups = new UnsupportedGroups()
   readonly clock: Clock
   readonly usage: GroupUsage
   readonly #groups = new ChurnedMap<string, Group>()
@@ -68,9 +68,9 @@ export class GroupTable {
    * The groups of unloaded partitions that are still in `#groups`, from which they are removed in
    * slices. No partition starts to load until all of them are gone.
    */
-  #leftovers: Group[] = []
+  #unloadedGroups: Group[] = []
   readonly #onLoaded: (group: Group) => void
-  readonly #onWaiting: () => void
+  readonly #onBackgroundWork: () => void
   readonly #onFailure: (error: unknown) => void
   #isClosed = false
 
@@ -84,18 +84,18 @@ export class GroupTable {
        */
       readonly onLoaded: (group: Group) => void
       /** Called when there is work for {@link loadNext}. */
-      readonly onWaiting: () => void
+      readonly onBackgroundWork: () => void
     },
   ) {
     this.log = options.log
     this.clock = options.clock
     this.usage = new GroupUsage(options)
     this.#onLoaded = options.onLoaded
-    this.#onWaiting = options.onWaiting
+    this.#onBackgroundWork = options.onBackgroundWork
     this.#onFailure = options.onFailure
     this.#state = {
       offsets: this.offsets,
-      others: this.others,
+      unsupportedGroups: this.unsupportedGroups,
       clock: this.clock,
       get: (groupId) => this.#groups.get(groupId),
       add: (group) => this.#add(group),
@@ -105,16 +105,19 @@ export class GroupTable {
     this.#loader = new CoordinatorLoader({
       partitionCount: () => this.log.partitionCount,
       serves: (partition) => this.#serves(partition),
-      mayBegin: () => this.#forgetLeftovers(),
+      mayBegin: () => this.#forgetUnloaded(),
       begin: (partition, count) => {
-        const found = new Set<string>()
+        const groupsWithMembers = new Set<string>()
         const onEvent = (event: GroupEvent): void => {
           count(event.kind === 'record' ? weightOf(event.raw) : 1)
-          replayEvent(this.#state, partition, event, found)
+          replayEvent(this.#state, partition, event, groupsWithMembers)
         }
-        return { reader: this.log.reader(partition, onEvent, this.#onFailure), state: found }
+        return {
+          reader: this.log.reader(partition, onEvent, this.#onFailure),
+          state: groupsWithMembers,
+        }
       },
-      onLoaded: (_, found) => this.#loaded(found),
+      onLoaded: (_, groupsWithMembers) => this.#loaded(groupsWithMembers),
       onError: (partition, _, error) => this.#loadFailed(partition, error),
     })
   }
@@ -141,7 +144,7 @@ export class GroupTable {
       this.#resume(this.#groups.get(groupId))
       return undefined
     }
-    this.#onWaiting()
+    this.#onBackgroundWork()
     return 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
@@ -155,11 +158,13 @@ export class GroupTable {
    */
   find(groupId: string): Group | undefined {
     const group = this.#groups.get(groupId)
-    return group === undefined || this.#isLeftover(group) ? undefined : group
+    return group === undefined || this.#isUnloaded(group) ? undefined : group
   }
 
-  #isLeftover({ idHash }: Group): boolean {
-    return this.#leftovers.length > 0 && !this.#loader.loads.has(idHash % this.log.partitionCount)
+  #isUnloaded({ idHash }: Group): boolean {
+    return (
+      this.#unloadedGroups.length > 0 && !this.#loader.loads.has(idHash % this.log.partitionCount)
+    )
   }
 
   /**
@@ -201,7 +206,7 @@ export class GroupTable {
    */
   all(): Group[] {
     this.#loader.loadAll()
-    return [...this.#groups.values()].filter((group) => !this.#isLeftover(group))
+    return [...this.#groups.values()].filter((group) => !this.#isUnloaded(group))
   }
 
   /**
@@ -210,7 +215,7 @@ export class GroupTable {
    */
   loadSlice(): boolean {
     if (this.#loader.loadSlice()) return true
-    this.#onWaiting()
+    this.#onBackgroundWork()
     return false
   }
 
@@ -226,7 +231,7 @@ export class GroupTable {
    * @returns false if no work is left
    */
   loadNext(): boolean {
-    if (this.offsets.settleNext() || !this.#forgetLeftovers() || !this.#resumeSome()) return true
+    if (this.offsets.settleNext() || !this.#forgetUnloaded() || !this.#resumeSome()) return true
     return this.#loader.loadNext()
   }
 
@@ -235,7 +240,7 @@ export class GroupTable {
    * to drop. They cannot be derived from the partition count, because the topic may have been
    * deleted.
    */
-  get begunPartitions(): readonly number[] {
+  get startedPartitions(): readonly number[] {
     return [...this.#loader.loads.keys(), ...this.#unreadable]
   }
 
@@ -248,7 +253,7 @@ export class GroupTable {
    * Returns a token for the partition's completed load, or undefined if it is not fully loaded.
    * Each load has its own token, so a caller can detect a reload.
    */
-  finishedReading(partition: number): object | undefined {
+  completedLoadOf(partition: number): object | undefined {
     const loading = this.#loader.loads.get(partition)
     return loading?.status === 'loaded' ? loading : undefined
   }
@@ -258,7 +263,7 @@ export class GroupTable {
    * of a share or streams group. Its offsets stay.
    */
   forget(groupId: string): void {
-    this.others.forget(groupId)
+    this.unsupportedGroups.forget(groupId)
     this.remove(groupId)
   }
 
@@ -274,8 +279,8 @@ export class GroupTable {
       ({ idHash }) => idHash % partitionCount === partition,
     )
     for (const group of groups) this.usage.delete(group)
-    this.#leftovers = this.#leftovers.concat(groups)
-    if (!this.#forgetLeftovers()) this.#onWaiting()
+    this.#unloadedGroups = this.#unloadedGroups.concat(groups)
+    if (!this.#forgetUnloaded()) this.#onBackgroundWork()
     return groups
   }
 
@@ -283,13 +288,13 @@ export class GroupTable {
    * Removes one slice of the unloaded groups and their offsets from memory, and returns whether
    * none is left.
    */
-  #forgetLeftovers(): boolean {
-    for (const group of this.#leftovers.splice(-GROUPS_PER_SLICE)) {
+  #forgetUnloaded(): boolean {
+    for (const group of this.#unloadedGroups.splice(-GROUPS_PER_SLICE)) {
       if (this.#groups.get(group.groupId) !== group) continue
       this.offsets.removeGroup(group.groupId)
       this.forget(group.groupId)
     }
-    return this.#leftovers.length === 0
+    return this.#unloadedGroups.length === 0
   }
 
   /**
@@ -324,12 +329,12 @@ export class GroupTable {
    * must make sure that neither has changed before then.
    */
   *delete(groupId: string): Steps<ErrorName> {
-    if (!this.others.isRemovable(groupId)) return 'POLICY_VIOLATION'
+    if (!this.unsupportedGroups.isRemovable(groupId)) return 'POLICY_VIOLATION'
     yield* this.offsets.settleInSteps(groupId)
     const partition = this.log.partitionFor(groupId)
-    const most = this.log.mostTombstones(partition)
-    const keys = yield* this.offsets.keysInSteps(groupId, most)
-    if (keys.length >= most && !this.log.isReadOnly) return TOO_LARGE
+    const limit = this.log.tombstoneLimit(partition)
+    const keys = yield* this.offsets.keysInSteps(groupId, limit)
+    if (keys.length >= limit && !this.log.isReadOnly) return TOO_LARGE
     const batch = yield* this.log.build(
       partition,
       [...keys, ...this.groupTombstonesOf(groupId)],
@@ -347,7 +352,7 @@ export class GroupTable {
     const group = this.#groups.get(groupId)
     return group?.type === 'consumer'
       ? consumerGroupTombstones(groupId, group.members.keys(), group.patterns.keys())
-      : [...this.others.tombstonesOf(groupId), groupTombstone(groupId)]
+      : [...this.unsupportedGroups.tombstonesOf(groupId), groupTombstone(groupId)]
   }
 
   /** Encodes records as the batch that {@link write} appends, in steps. */
@@ -381,7 +386,7 @@ export class GroupTable {
   replace(group: ClassicGroup, before: readonly GroupRecord[]): void {
     const { groupId } = group
     const partition = this.log.partitionFor(groupId)
-    const records = [...before.map(encoded), groupRecord(group, assignmentsOf(group))]
+    const records = [...before.map(encoded), groupRecord(group, memberAssignmentsOf(group))]
     const appended = this.log.append(partition, records)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     this.forget(groupId)
@@ -393,15 +398,15 @@ export class GroupTable {
    * Counts the members of a partition that has finished loading, and starts resuming their groups.
    * @param groupsWithMembers the ids of the partition's groups that have members
    */
-  #loaded(found: Set<string>): void {
-    for (const groupId of found) {
+  #loaded(groupsWithMembers: Set<string>): void {
+    for (const groupId of groupsWithMembers) {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
       this.usage.add(group)
       this.#unresumed.add(group)
     }
-    if (found.size > 0 && !this.#resumeSome()) this.#onWaiting()
-    found.clear()
+    if (groupsWithMembers.size > 0 && !this.#resumeSome()) this.#onBackgroundWork()
+    groupsWithMembers.clear()
   }
 
   /** Resumes one slice of the loaded groups, and returns whether none is left. */
@@ -417,7 +422,7 @@ export class GroupTable {
 
   #resume(group: Group | undefined): void {
     if (group === undefined || !this.#unresumed.delete(group)) return
-    if (!this.#isLeftover(group)) this.#onLoaded(group)
+    if (!this.#isUnloaded(group)) this.#onLoaded(group)
   }
 
   /**
@@ -433,9 +438,9 @@ export class GroupTable {
     this.#unreadable.add(partition)
     // Damage lasts until the log is reopened or gets another leader. An I/O error may pass.
     if (!isDamaged) {
-      this.clock.after(READ_AGAIN_MS, () => {
+      this.clock.after(LOAD_RETRY_MS, () => {
         this.#unreadable.delete(partition)
-        this.#onWaiting()
+        this.#onBackgroundWork()
       })
     }
     return 'failed'
@@ -446,12 +451,12 @@ export class GroupTable {
    * ignores the call, because its load will read the marker.
    */
   transactionEnded(partition: number, producerId: bigint, outcome: 'COMMIT' | 'ABORT'): void {
-    if (this.finishedReading(partition) === undefined) return
+    if (this.completedLoadOf(partition) === undefined) return
     this.#endTransaction({ producerId, coordinatorPartition: partition }, outcome)
   }
 
   #endTransaction(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): void {
-    if (this.offsets.endTransactionLazily(transaction, outcome)) this.#onWaiting()
+    if (this.offsets.endTransactionLazily(transaction, outcome)) this.#onBackgroundWork()
   }
 }
 

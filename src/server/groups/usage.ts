@@ -9,7 +9,7 @@ type Group = ClassicGroup | ConsumerGroup
 const MAX_ID_CHARS = 33_554_432
 
 /** The hint for the operator in a warning that a limit on groups or offsets has been reached. */
-export const MAKE_ROOM = 'delete some groups, or lower offsets.retention.minutes'
+export const MAKE_ROOM_HINT = 'delete some groups, or lower offsets.retention.minutes'
 
 export interface GroupLimits {
   readonly maxGroups: number
@@ -36,7 +36,10 @@ export class GroupUsage {
    * The amounts that each group has added to `#slots` and `#bytes`. Most groups only keep offsets,
    * and have no entry.
    */
-  readonly #shares = new ChurnedMap<Group, { readonly places: number; readonly bytes: number }>()
+  readonly #usageByGroup = new ChurnedMap<
+    Group,
+    { readonly slots: number; readonly bytes: number }
+  >()
   /**
    * The groups that have changed since the totals were last read. Only these are counted again, so
    * that a join need not look at every group.
@@ -45,12 +48,12 @@ export class GroupUsage {
   /** The groups in which revoking a pending member id would free a slot. */
   readonly #withPending = new Set<ClassicGroup>()
   readonly #onChange = (group: Group): void => void this.#changed.add(group)
-  #places = 0
+  #slots = 0
   #bytes = 0
   #groupCount = 0
   #idChars = 0
   /** The messages of the limits that the operator has already been warned of. */
-  readonly #metLimits = new Set<string>()
+  readonly #reportedLimits = new Set<string>()
   readonly #options: GroupLimits
 
   constructor(options: GroupLimits) {
@@ -84,15 +87,15 @@ export class GroupUsage {
     if (this.#groupCount < this.#options.maxGroups) return true
     this.warnOnce(
       `groups have reached their limit of ${this.#options.maxGroups}, and new ones are refused`,
-      `${MAKE_ROOM}, or raise kafkats.max.groups`,
+      `${MAKE_ROOM_HINT}, or raise kafkats.max.groups`,
     )
     return false
   }
 
   /** Logs that a limit has been reached, once for each limit. Clients get only an error code. */
-  warnOnce(limit: string, hint = MAKE_ROOM): void {
-    if (this.#metLimits.has(limit)) return
-    this.#metLimits.add(limit)
+  warnOnce(limit: string, hint = MAKE_ROOM_HINT): void {
+    if (this.#reportedLimits.has(limit)) return
+    this.#reportedLimits.add(limit)
     this.#options.onFailure(new Error(`${limit}; ${hint}`))
   }
 
@@ -102,7 +105,7 @@ export class GroupUsage {
    * would ask for a new one. If there is no room, the operator is warned.
    */
   makeRoomForMember(groupId: string, group: Group | undefined): boolean {
-    if (hasSparePlace(group)) return true
+    if (hasSpareSlot(group)) return true
     if (this.memberCount < this.#options.maxMembers) return true
     const most = this.#findMostPending()
     if (most !== undefined && most.groupId !== groupId) {
@@ -132,20 +135,20 @@ export class GroupUsage {
     if (group.type === 'classic') this.#withPending.delete(group)
   }
 
-  #count(group: Group, places: number, bytes: number): void {
-    const before = this.#shares.get(group)
-    this.#places += places - (before?.places ?? 0)
+  #count(group: Group, slots: number, bytes: number): void {
+    const before = this.#usageByGroup.get(group)
+    this.#slots += slots - (before?.slots ?? 0)
     this.#bytes += bytes - (before?.bytes ?? 0)
-    if (places > 0) this.#shares.set(group, { places, bytes })
-    else this.#shares.delete(group)
+    if (slots > 0) this.#usageByGroup.set(group, { slots, bytes })
+    else this.#usageByGroup.delete(group)
   }
 
   #countChanged(): void {
     for (const group of this.#changed) {
-      const places = placesOf(group)
-      this.#count(group, places, places === 0 ? 0 : bytesOf(group))
+      const slots = slotsOf(group)
+      this.#count(group, slots, slots === 0 ? 0 : bytesOf(group))
       if (group.type !== 'classic') continue
-      if (group.pendingCount > 0 && places > group.recordedMemberCount) this.#withPending.add(group)
+      if (group.pendingCount > 0 && slots > group.recordedMemberCount) this.#withPending.add(group)
       else this.#withPending.delete(group)
     }
     this.#changed.clear()
@@ -153,7 +156,7 @@ export class GroupUsage {
 
   get memberCount(): number {
     this.#countChanged()
-    return this.#places
+    return this.#slots
   }
 
   get protocolBytes(): number {
@@ -176,15 +179,15 @@ export class GroupUsage {
 }
 
 /** Whether the group would count the same with one more member. */
-function hasSparePlace(group: Group | undefined): boolean {
-  return group !== undefined && memberCount(group) < placesOf(group)
+function hasSpareSlot(group: Group | undefined): boolean {
+  return group !== undefined && memberCount(group) < slotsOf(group)
 }
 
 function bytesOf(group: Group): number {
   return group.type === 'classic' ? group.countedBytes : group.protocolBytes
 }
 
-function placesOf(group: Group): number {
+function slotsOf(group: Group): number {
   return Math.max(memberCount(group), group.type === 'classic' ? group.recordedMemberCount : 0)
 }
 

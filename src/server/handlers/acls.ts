@@ -26,7 +26,7 @@ import {
   type ApiError,
   attemptedInSteps,
   CLUSTER_REFUSED,
-  isRefusal,
+  isApiFailure,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
@@ -69,7 +69,7 @@ export function describeAclsHandler({ authorizer }: AdminServices): ApiHandler {
       if (authorizer === undefined) {
         return { throttleTimeMs: 0, ...DESCRIBE_REFUSED, resources: [] }
       }
-      return described([...authorizer.entries], filter)
+      return describeMatching([...authorizer.entries], filter)
     },
   })
 }
@@ -101,7 +101,7 @@ function matches(entry: AccessControlEntryRecord, filter: DescribeAclsRequest): 
   )
 }
 
-function* described(
+function* describeMatching(
   entries: readonly AccessControlEntryRecord[],
   filter: DescribeAclsRequest,
 ): Steps<DescribeAclsResponse> {
@@ -199,7 +199,7 @@ function* changeAcls(
 ): Steps<ApiError> {
   let changes: ReturnType<typeof decide> = []
   const written = yield* attemptedInSteps(metadata.change(() => (changes = decide())))
-  for (const change of isRefusal(written) ? [] : changes) {
+  for (const change of isApiFailure(written) ? [] : changes) {
     if (change.kind === 'add-acl') acls.add(change.entry)
     else acls.delete(change.id)
   }

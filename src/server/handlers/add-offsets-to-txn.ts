@@ -32,7 +32,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
       if (!rights.may('read', 'group', groupId)) return refused('GROUP_AUTHORIZATION_FAILED')
-      const failure = yield* topics.internalOrFailure(OFFSETS_TOPIC)
+      const failure = yield* topics.tryEnsureInternal(OFFSETS_TOPIC)
       if (failure !== undefined) return refused('COORDINATOR_NOT_AVAILABLE')
       const error = transactions.addPartitions(transactionalId, {
         producerId,

@@ -14,7 +14,7 @@ import { int32Key } from '../../base/collections/safe-key.ts'
  * The maximum length of a partition directory's name, including the suffix that Kafka adds while it
  * moves the partition.
  */
-const MAX_FOLDER_NAME = 255
+const MAX_DIR_NAME_LENGTH = 255
 const FUTURE_SUFFIX = `.${'0'.repeat(32)}-future`
 
 /**
@@ -25,7 +25,7 @@ const FUTURE_SUFFIX = `.${'0'.repeat(32)}-future`
  */
 export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): ApiHandler {
   const outcome = (dir: string, topic: string, partition: number): ErrorName => {
-    if (`${topic}-${partition}${FUTURE_SUFFIX}`.length > MAX_FOLDER_NAME) {
+    if (`${topic}-${partition}${FUTURE_SUFFIX}`.length > MAX_DIR_NAME_LENGTH) {
       return 'INVALID_TOPIC_EXCEPTION'
     }
     const directory = logs.directories.find(({ path }) => path === dir)

@@ -7,12 +7,16 @@ import {
   type ApiError,
   CLUSTER_REFUSED,
   DEFAULT_MESSAGES,
-  isRefusal,
+  isApiFailure,
   TOPIC_REFUSED,
 } from '../replicas/api-error.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
-import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
+import type {
+  AlterableResource,
+  Alteration,
+  ResourceConfigChanges,
+} from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
@@ -31,7 +35,7 @@ const CHARS_AT_ONCE = 32_768
  */
 const MAX_NAME_CHARS = 1024 * 1024
 
-export interface Resource<Config> {
+export interface RequestedResource<Config> {
   readonly resourceType: number
   readonly resourceName: string
   readonly configs: readonly Config[]
@@ -62,22 +66,25 @@ export function* alterResources<
   {
     resources,
     validateOnly,
-  }: { readonly resources: readonly Resource<Config>[]; readonly validateOnly: boolean },
+  }: { readonly resources: readonly RequestedResource<Config>[]; readonly validateOnly: boolean },
   rights: Rights,
-  changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
+  changesOf: (
+    target: AlterableResource,
+    resource: RequestedResource<Config>,
+  ) => ResourceConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): Steps<AlteredResources> {
   const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
   const responses: ResourceResponse[] = []
   while (responses.length < resources.length) {
-    let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
+    let chunk: { resource: RequestedResource<Config>; decision: Alteration | ApiError }[] = []
     const written = yield* services.configs.alter(() => {
-      some = nextOf(services, resources, responses.length).map((resource) => {
+      chunk = nextChunkOf(services, resources, responses.length).map((resource) => {
         return { resource, decision: decide(resource, find(resource)) }
       })
-      return some.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
+      return chunk.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
     })
-    for (const { resource, decision } of some) {
+    for (const { resource, decision } of chunk) {
       const { resourceType, resourceName } = resource
       const answer = 'changes' in decision ? written : decision
       responses.push({ ...answer, resourceType, resourceName })
@@ -87,7 +94,7 @@ export function* alterResources<
   return { throttleTimeMs: 0, responses }
 
   function decide(
-    resource: Resource<Config>,
+    resource: RequestedResource<Config>,
     target: AlterableResource | ApiError,
   ): Alteration | ApiError {
     if ('errorCode' in target) return target
@@ -96,7 +103,7 @@ export function* alterResources<
     const changes = changesOf(target, resource)
     if ('errorCode' in changes) return changes
     const checked = services.configs.check(target, changes)
-    if (isRefusal(checked) || validateOnly) return checked
+    if (isApiFailure(checked) || validateOnly) return checked
     // As in Kafka, a record for an unchanged value is written only for a broker.
     const own = services.configs.own(target)
     const written = new Map(
@@ -117,7 +124,10 @@ function authorizationFault(
   return apiError('GROUP_AUTHORIZATION_FAILED', DEFAULT_MESSAGES.GROUP_AUTHORIZATION_FAILED)
 }
 
-export function keyOf({ resourceType, resourceName }: Omit<Resource<never>, 'configs'>): string {
+export function resourceKeyOf({
+  resourceType,
+  resourceName,
+}: Omit<RequestedResource<never>, 'configs'>): string {
   return `${resourceType} ${resourceName}`
 }
 
@@ -126,17 +136,17 @@ export function keyOf({ resourceType, resourceName }: Omit<Resource<never>, 'con
  * topic, broker or other target that it names, or the error.
  */
 export function* targetsOf<Config extends { readonly name: string; readonly value: string | null }>(
-  resources: readonly Resource<Config>[],
+  resources: readonly RequestedResource<Config>[],
   nodeId: number,
   needsValue: (config: Config) => boolean,
-): Steps<(resource: Resource<Config>) => AlterableResource | ApiError> {
+): Steps<(resource: RequestedResource<Config>) => AlterableResource | ApiError> {
   const counts = new Map<string, number>()
   yield* eachInSteps(resources, (resource) => {
-    const key = keyOf(resource)
+    const key = resourceKeyOf(resource)
     counts.set(key, (counts.get(key) ?? 0) + 1)
   })
   return (resource) => {
-    if ((counts.get(keyOf(resource)) ?? 0) > 1) {
+    if ((counts.get(resourceKeyOf(resource)) ?? 0) > 1) {
       return apiError('INVALID_REQUEST', 'Each resource must appear at most once.')
     }
     const { configs } = resource
@@ -160,25 +170,27 @@ export function* targetsOf<Config extends { readonly name: string; readonly valu
  * Returns the next resources, starting at the index `from`, that are altered in one change. A
  * broker resource ends the chunk, because its new configs may affect the checks of later resources.
  */
-function nextOf<Each extends Resource<{ readonly name: string; readonly value: string | null }>>(
+function nextChunkOf<
+  Each extends RequestedResource<{ readonly name: string; readonly value: string | null }>,
+>(
   { configs: stored, metadata }: AdminServices,
   resources: readonly Each[],
   from: number,
 ): readonly Each[] {
-  const some = resources.slice(from, from + ALTERED_AT_ONCE)
+  const chunk = resources.slice(from, from + ALTERED_AT_ONCE)
   let chars = 0
-  const last = some.findIndex((resource) => {
+  const last = chunk.findIndex((resource) => {
     const target = targetOf(resource, metadata.image.nodeId)
     // The resource's existing configs count too, because they are validated again.
     for (const value of 'type' in target ? stored.own(target).values() : []) chars += value.length
     for (const { name, value } of resource.configs) chars += name.length + (value?.length ?? 0)
     return resource.resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE
   })
-  return last < 0 ? some : some.slice(0, last + 1)
+  return last < 0 ? chunk : chunk.slice(0, last + 1)
 }
 
 function targetOf(
-  { resourceType, resourceName: name, configs }: Resource<{ readonly name: string }>,
+  { resourceType, resourceName: name, configs }: RequestedResource<{ readonly name: string }>,
   nodeId: number,
 ): AlterableResource | ApiError {
   if (resourceType === RESOURCE_TYPES.topic) return { type: 'topic', name }

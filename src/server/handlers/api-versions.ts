@@ -42,7 +42,7 @@ export function apiVersionsHandler(
           return { errorCode: ERROR_CODES.INVALID_REQUEST, apiKeys: [] }
         }
       }
-      if (apiVersion >= NODE_VERSION && isForAnother(request, metadata().image)) {
+      if (apiVersion >= NODE_VERSION && expectsOtherNode(request, metadata().image)) {
         return { errorCode: ERROR_CODES.REBOOTSTRAP_REQUIRED, apiKeys: [] }
       }
       const apiKeys = Array.from(served(), ({ api, versions }) => ({
@@ -61,7 +61,10 @@ export function apiVersionsHandler(
 }
 
 /** Whether the client expects another node or cluster, such as one that had this address before. */
-function isForAnother(request: ApiVersionsRequest, { clusterId, nodeId }: MetadataImage): boolean {
+function expectsOtherNode(
+  request: ApiVersionsRequest,
+  { clusterId, nodeId }: MetadataImage,
+): boolean {
   if (request.clusterId === null) return false
   return request.clusterId !== clusterId || request.nodeId !== nodeId
 }

@@ -17,8 +17,8 @@ import {
 } from '../../protocol/messages/describe-client-quotas-request.ts'
 import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../protocol/messages/describe-client-quotas-response.ts'
 import {
-  listedQuota,
-  listedQuotas,
+  quotaInKafkaOrder,
+  quotasInKafkaOrder,
   quotaEntity,
   quotaEntityHash,
 } from '../metadata/client-quota-order.ts'
@@ -77,7 +77,7 @@ export function alterClientQuotasHandler({ metadata }: AdminServices): ApiHandle
     handle: (request, { rights }) => {
       if (request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS))
         return CLOSE_CONNECTION
-      if (rights.may('alterConfigs', 'cluster')) return altered(metadata, request)
+      if (rights.may('alterConfigs', 'cluster')) return alterQuotas(metadata, request)
       const entries = request.entries.map(({ entity }) => ({ entity, ...CLUSTER_REFUSED }))
       return { throttleTimeMs: 0, entries }
     },
@@ -88,7 +88,7 @@ export function alterClientQuotasHandler({ metadata }: AdminServices): ApiHandle
  * Validates all entries of a request, and then writes the changes in batches. It pauses after each
  * entry and each write.
  */
-function* altered(
+function* alterQuotas(
   metadata: MetadataStore,
   { entries, validateOnly }: AlterClientQuotasRequest,
 ): Steps<AlterClientQuotasResponse> {
@@ -171,9 +171,9 @@ export function describeClientQuotasHandler({ metadata }: AdminServices): ApiHan
         strict && isEntity(filter)
           ? [all.get(quotaKey(filter)) ?? []].flat()
           : yield* filterInSteps(all.values(), (quota) => matchesQuota(quota, filter, strict))
-      const wanted = yield* listedQuotas(found, all.size)
+      const wanted = yield* quotasInKafkaOrder(found, all.size)
       const entries = yield* mapInSteps(wanted, (quota) => {
-        const { entity, values } = listedQuota(quota)
+        const { entity, values } = quotaInKafkaOrder(quota)
         return {
           entity: partsOf(entity),
           values: Array.from(values, ([key, value]) => ({ key, value })),

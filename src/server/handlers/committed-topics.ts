@@ -5,22 +5,22 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import type { OffsetToCommit } from '../groups/offsets.ts'
+import type { RequestedOffset } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { mapInSteps, retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
-interface AskedPartition {
+interface RequestedPartition {
   readonly partitionIndex: number
   readonly committedOffset: bigint
   readonly committedLeaderEpoch: number
   readonly committedMetadata: string | null
 }
 
-interface AskedTopic {
+interface RequestedTopic {
   readonly name: string
   readonly topicId: string
-  readonly partitions: readonly AskedPartition[]
+  readonly partitions: readonly RequestedPartition[]
 }
 
 interface CommittedTopic {
@@ -29,8 +29,8 @@ interface CommittedTopic {
   readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[]
 }
 
-interface Asked {
-  readonly topics: readonly AskedTopic[]
+interface CommitInput {
+  readonly topics: readonly RequestedTopic[]
   /** Whether this version of the request names topics by their ids. */
   readonly byId: boolean
   readonly rights: Rights
@@ -44,25 +44,25 @@ interface Asked {
  * Commits offsets, and must write them only in its last step. It returns one error for all offsets,
  * or a result for each.
  */
-type Commit = (known: readonly OffsetToCommit[]) => Steps<ErrorName | readonly ErrorName[]>
+type Commit = (known: readonly RequestedOffset[]) => Steps<ErrorName | readonly ErrorName[]>
 
 /**
  * Commits the request's offsets whose partitions exist and may be read by the client, and returns
  * the response for all of them.
  * @param commit is called only if there are such offsets
  */
-export function* commitKnown(
+export function* commitValidOffsets(
   metadata: BrokerServices['metadata'],
-  asked: Asked,
+  input: CommitInput,
   commit: Commit,
 ): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
   // Start again if a topic is deleted during a pause, because its offsets must not be written after
   // their tombstones.
   const answer = yield* retryIfChanged(
-    topicIdsOf(metadata, asked),
-    () => attempt(metadata, asked, commit),
+    topicIdsOf(metadata, input),
+    () => attempt(metadata, input, commit),
     function* () {
-      return yield* yield* attempt(metadata, asked, () => askAgain(asked))
+      return yield* yield* attempt(metadata, input, () => retryLater(input))
     },
   )
   yield
@@ -73,23 +73,30 @@ export function* commitKnown(
  * Returns a function that gives the current ids of the request's topics. Its result is not affected
  * by the creation or deletion of other topics.
  */
-function topicIdsOf(metadata: BrokerServices['metadata'], asked: Asked): () => readonly unknown[] {
+function topicIdsOf(
+  metadata: BrokerServices['metadata'],
+  input: CommitInput,
+): () => readonly unknown[] {
   let seen: unknown
   let ids: readonly unknown[] = []
   return () => {
     const { image } = metadata
     if (image.topics !== seen)
-      ids = asked.topics.map((each) => topicOf(image, asked, each)?.topicId)
+      ids = input.topics.map((each) => topicOf(image, input, each)?.topicId)
     seen = image.topics
     return ids
   }
 }
 
-function topicOf(image: MetadataImage, { byId }: Asked, topic: AskedTopic): TopicImage | undefined {
+function topicOf(
+  image: MetadataImage,
+  { byId }: CommitInput,
+  topic: RequestedTopic,
+): TopicImage | undefined {
   return byId ? image.topicsById.get(topic.topicId) : image.topics.get(topic.name)
 }
 
-function* askAgain({ loading = 'COORDINATOR_LOAD_IN_PROGRESS' }: Asked): Steps<ErrorName> {
+function* retryLater({ loading = 'COORDINATOR_LOAD_IN_PROGRESS' }: CommitInput): Steps<ErrorName> {
   yield
   return loading
 }
@@ -100,14 +107,14 @@ function* askAgain({ loading = 'COORDINATOR_LOAD_IN_PROGRESS' }: Asked): Steps<E
  */
 function* attempt(
   { image }: BrokerServices['metadata'],
-  asked: Asked,
+  input: CommitInput,
   commit: Commit,
 ): Steps<Steps<CommittedTopic[]>> {
-  const { byId, refused, rights } = asked
-  const known: OffsetToCommit[] = []
-  const topics = yield* mapInSteps(asked.topics, (askedTopic) => {
-    const { name, topicId, partitions } = askedTopic
-    const topic = topicOf(image, asked, askedTopic)
+  const { byId, refused, rights } = input
+  const known: RequestedOffset[] = []
+  const topics = yield* mapInSteps(input.topics, (requestedTopic) => {
+    const { name, topicId, partitions } = requestedTopic
+    const topic = topicOf(image, input, requestedTopic)
     const isAllowed = rights.may('read', 'topic', topic?.name ?? name)
     const unknown =
       refused ??

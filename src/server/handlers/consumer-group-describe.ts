@@ -11,7 +11,7 @@ import { eachInSteps, filterInSteps, type Steps } from '../../base/concurrency/s
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
-import { keptName } from '../long-names.ts'
+import { truncateLongName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
 
 const MEMBER_TYPE_VERSION = 1
@@ -46,8 +46,8 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
         clientHost: member.clientHost,
         subscribedTopicNames: member.topicNames,
         subscribedTopicRegex: member.topicPattern,
-        assignment: yield* named(member.assigned, topics),
-        targetAssignment: yield* named(member.target, topics),
+        assignment: yield* describeAssignment(member.assigned, topics),
+        targetAssignment: yield* describeAssignment(member.target, topics),
         ...(apiVersion >= MEMBER_TYPE_VERSION && {
           memberType: MEMBER_TYPES[member.classic === null ? 'consumer' : 'classic'],
         }),
@@ -70,7 +70,10 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
    * Adds the topic names to an assignment, and leaves out the topics that have been deleted.
    * @param topics collects the names of the remaining topics
    */
-  function* named(assignment: Assignment, topics: Set<string>): Steps<DescribedAssignment> {
+  function* describeAssignment(
+    assignment: Assignment,
+    topics: Set<string>,
+  ): Steps<DescribedAssignment> {
     const topicPartitions: DescribedAssignment['topicPartitions'][number][] = []
     yield* eachInSteps(assignment, ([topicId, partitions]) => {
       const topicName = metadata.image.topicsById.get(topicId)?.name
@@ -110,7 +113,7 @@ const HIDDEN_TOPICS = {
 function refused(groupId: string, error: ErrorName, reason?: string): DescribedGroup {
   return {
     errorCode: ERROR_CODES[error],
-    errorMessage: reason === undefined ? null : `Group ${keptName(groupId)} ${reason}.`,
+    errorMessage: reason === undefined ? null : `Group ${truncateLongName(groupId)} ${reason}.`,
     groupId,
     groupState: '',
     groupEpoch: 0,

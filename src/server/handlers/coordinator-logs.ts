@@ -22,12 +22,12 @@ const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
   [APIS.InitProducerId, TRANSACTIONS_TOPIC],
 ])
 /** These APIs may end a transaction. */
-const ENDING: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
+const TRANSACTION_ENDING_APIS: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
 /** An approximate upper bound for the bytes of records that each byte of a request produces. */
 const RECORD_BYTES_PER_BYTE = 8
 
 /** The fields in which these requests name their group or transactional id. */
-interface Named {
+interface CoordinatorKeyFields {
   readonly groupId?: string
   readonly transactionalId?: string | null
   readonly v3AndBelowTransactionalId?: string
@@ -47,17 +47,22 @@ export function afterCoordinatorLog(
   if (topic === undefined || readOnly) return handler
   const [coordinator, idOf] =
     topic === OFFSETS_TOPIC
-      ? [groups, (named: Named) => named.groupId]
-      : [transactions, (named: Named) => named.transactionalId ?? named.v3AndBelowTransactionalId]
+      ? [groups, (named: CoordinatorKeyFields) => named.groupId]
+      : [
+          transactions,
+          (named: CoordinatorKeyFields) => named.transactionalId ?? named.v3AndBelowTransactionalId,
+        ]
   return {
     ...handler,
     handle: (reader, context, correlationId, onRequest) =>
       handler.handle(reader, context, correlationId, (body) => {
-        const id = idOf(body as Named) ?? ''
+        const id = idOf(body as CoordinatorKeyFields) ?? ''
         const partition = id === '' ? undefined : coordinator.partitionFor(id)
         const bytes = RECORD_BYTES_PER_BYTE * context.requestBytes
         const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
-        const markers = ENDING.has(handler.api) ? transactions.prepareMarkers(id) : undefined
+        const markers = TRANSACTION_ENDING_APIS.has(handler.api)
+          ? transactions.prepareMarkers(id)
+          : undefined
         const target = replicas.partition(topic, partition ?? -1)
         const syncing = typeof target === 'string' ? undefined : target.log.syncing
         if ((own ?? markers ?? syncing) === undefined) return onRequest?.(body)

@@ -17,7 +17,7 @@ import {
   apiError,
   type ApiError,
   attemptedInSteps,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
   TOPIC_REFUSED,
 } from '../replicas/api-error.ts'
@@ -33,7 +33,7 @@ export const TOO_MANY_PARTITIONS = 'Excessively large number of partitions per r
 const USE_DEFAULT = -1
 
 /** The layout and configs of a requested topic that has passed validation. */
-type Plan = Pick<NewTopic, 'assignments' | 'configs' | 'partitionCount'> & {
+type TopicPlan = Pick<NewTopic, 'assignments' | 'configs' | 'partitionCount'> & {
   readonly replicationFactor: number
 }
 
@@ -49,17 +49,17 @@ export function createTopicsHandler(services: AdminServices): ApiHandler {
     response: CREATE_TOPICS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    handle: (request, { rights }) => answered(services, request, rights),
+    handle: (request, { rights }) => createAll(services, request, rights),
   })
 }
 
-function* answered(
+function* createAll(
   services: AdminServices,
   request: CreateTopicsRequest,
   rights: Rights,
 ): Steps<CreateTopicsResponse> {
   // All topics are checked before the first is created: names of one request do not collide with each other.
-  const plans = new Map<string, Plan | ApiError>()
+  const plans = new Map<string, TopicPlan | ApiError>()
   const check = planner(services, request, plans)
   const mayCreateAny = rights.may('create', 'cluster')
   for (const topic of request.topics) {
@@ -70,7 +70,9 @@ function* answered(
   const topics: CreatableTopicResult[] = []
   for (const [name, plan] of plans) {
     const how = { ...request, mayDescribe: rights.may('describeConfigs', 'topic', name) }
-    topics.push('errorCode' in plan ? { name, ...plan } : yield* created(services, name, plan, how))
+    topics.push(
+      'errorCode' in plan ? { name, ...plan } : yield* createOne(services, name, plan, how),
+    )
     yield
   }
   return { topics }
@@ -83,7 +85,7 @@ function* answered(
 function planner(
   services: AdminServices,
   { topics }: CreateTopicsRequest,
-  plans: Map<string, Plan | ApiError>,
+  plans: Map<string, TopicPlan | ApiError>,
 ): (topic: CreatableTopic) => void {
   const defaultCount = services.config.number('num.partitions')
   const total = topics.reduce((sum, topic) => sum + Math.max(0, countOf(topic, defaultCount)), 0)
@@ -101,7 +103,7 @@ function countOf(topic: CreatableTopic, defaultCount: number): number {
   return topic.numPartitions === USE_DEFAULT ? defaultCount : topic.numPartitions
 }
 
-function plan(services: AdminServices, topic: CreatableTopic): Plan | ApiError {
+function plan(services: AdminServices, topic: CreatableTopic): TopicPlan | ApiError {
   const { metadata, topics, config, configs } = services
   const { name } = topic
   if (name === METADATA_TOPIC) {
@@ -109,7 +111,7 @@ function plan(services: AdminServices, topic: CreatableTopic): Plan | ApiError {
   }
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return apiError('INVALID_TOPIC_EXCEPTION', nameFault)
-  if (metadata.image.topics.has(name)) return existing(name)
+  if (metadata.image.topics.has(name)) return alreadyExistsError(name)
   const collision = topics.collision(name)
   if (collision !== undefined) {
     return apiError(
@@ -144,7 +146,7 @@ function plan(services: AdminServices, topic: CreatableTopic): Plan | ApiError {
 function layoutOf(
   services: AdminServices,
   topic: CreatableTopic,
-): Pick<Plan, 'assignments' | 'replicationFactor'> {
+): Pick<TopicPlan, 'assignments' | 'replicationFactor'> {
   const assignments = topic.assignments
     .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
     .map(({ brokerIds }) => brokerIds)
@@ -160,7 +162,7 @@ function replicasOf({ replicationFactor }: CreatableTopic, { config }: AdminServ
     : replicationFactor
 }
 
-function existing(name: string): ApiError {
+function alreadyExistsError(name: string): ApiError {
   return apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
 }
 
@@ -225,22 +227,22 @@ function assignmentsFault(topic: CreatableTopic, brokers: readonly number[]): Ap
   return undefined
 }
 
-function* created(
+function* createOne(
   { topics, descriptions, metadata }: AdminServices,
   name: string,
-  plan: Plan,
+  plan: TopicPlan,
   { validateOnly, mayDescribe }: { readonly validateOnly: boolean; readonly mayDescribe: boolean },
 ): Steps<CreatableTopicResult> {
   const { partitionCount, configs, replicationFactor } = plan
   const change = { ...newTopic(name, partitionCount, configs), ...plan }
   // Another request may have created the topic since it was validated, or may do so while this
   // creation is queued.
-  if (metadata.image.topics.has(name)) return { name, ...existing(name) }
+  if (metadata.image.topics.has(name)) return { name, ...alreadyExistsError(name) }
   if (!validateOnly) {
     const made = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>
-      topic === undefined ? existing(name) : NO_ERROR,
+      topic === undefined ? alreadyExistsError(name) : NO_ERROR,
     )
-    if (isRefusal(made)) return { name, ...made }
+    if (isApiFailure(made)) return { name, ...made }
   }
   // With validateOnly Kafka returns an id, too.
   const result = { name, topicId: change.topicId, ...NO_ERROR }

@@ -36,8 +36,8 @@ export function deleteGroupsHandler({ groups, mirrored }: BrokerServices): ApiHa
     for (const groupId of groupIds) {
       const isAllowed = rights.may('delete', 'group', groupId)
       const refusal = isAllowed ? 'POLICY_VIOLATION' : 'GROUP_AUTHORIZATION_FAILED'
-      const isKept = mirrored?.hasGroup(groupId) === true
-      const error = isAllowed && !isKept ? yield* groups.delete(groupId) : refusal
+      const isMirrored = mirrored?.hasGroup(groupId) === true
+      const error = isAllowed && !isMirrored ? yield* groups.delete(groupId) : refusal
       results.push({ groupId, errorCode: ERROR_CODES[error] })
       yield
     }

@@ -72,10 +72,10 @@ export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerSer
         parts: readonly (DeletionOutcome | Deletion)[],
         deleted: readonly DeletionOutcome[],
       ): DeleteRecordsResponse => {
-        const [outcomes, late] = [parts.values(), deleted.values()]
+        const [outcomes, replicated] = [parts.values(), deleted.values()]
         const resultOf = ({ partitionIndex }: DeleteRecordsPartition): PartitionResult => {
           const part = outcomes.next().value
-          const outcome = part !== undefined && 'offset' in part ? late.next().value : part
+          const outcome = part !== undefined && 'offset' in part ? replicated.next().value : part
           const { error, lowWatermark } = outcome ?? UNKNOWN
           return { partitionIndex, lowWatermark, errorCode: ERROR_CODES[error] }
         }
@@ -96,8 +96,8 @@ export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerSer
       const deletions = parts.filter((part) => 'offset' in part)
       if (deletions.length === 0) return answer(parts, [])
       connection.releaseFrame(requestBytes + parts.length * WAITING_PARTITION_BYTES)
-      return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((late) =>
-        answer(parts, late),
+      return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((replicated) =>
+        answer(parts, replicated),
       )
     },
   })

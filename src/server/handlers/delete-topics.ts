@@ -50,17 +50,17 @@ export function deleteTopicsHandler(services: AdminServices): ApiHandler {
         return { responses: wanted.map(({ name, topicId }) => result(name, topicId, refusal)) }
       }
       const found = resolve(services, authorized(services, wanted, rights, responses), responses)
-      return answered(services, found, responses, refusal)
+      return deleteAll(services, found, responses, refusal)
     },
   })
 }
 
-interface Wanted {
+interface RequestedTopic {
   readonly name: string | null
   readonly topicId: string
 }
 
-function wantedTopics(request: DeleteTopicsRequest, apiVersion: number): readonly Wanted[] {
+function wantedTopics(request: DeleteTopicsRequest, apiVersion: number): readonly RequestedTopic[] {
   return apiVersion < TOPIC_ID_VERSION
     ? request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
     : request.topics
@@ -72,10 +72,10 @@ function wantedTopics(request: DeleteTopicsRequest, apiVersion: number): readonl
  */
 function authorized(
   { metadata }: AdminServices,
-  wanted: readonly Wanted[],
+  wanted: readonly RequestedTopic[],
   rights: Rights,
   responses: DeletableTopicResult[],
-): readonly Wanted[] {
+): readonly RequestedTopic[] {
   if (rights.may('delete', 'cluster')) return wanted
   return wanted.filter(({ name: given, topicId }) => {
     const name = given ?? metadata.image.topicsById.get(topicId)?.name
@@ -93,7 +93,7 @@ function authorized(
  */
 function resolve(
   { metadata }: AdminServices,
-  wanted: readonly Wanted[],
+  wanted: readonly RequestedTopic[],
   responses: DeletableTopicResult[],
 ): readonly TopicImage[] {
   const { image } = metadata
@@ -140,27 +140,27 @@ function resolve(
  * @param refusal the error for a topic that a mirror has copied from another cluster, which is not
  * deleted
  */
-function* answered(
+function* deleteAll(
   services: AdminServices,
   found: readonly TopicImage[],
   responses: DeletableTopicResult[],
   refusal: ApiError,
 ): Steps<DeleteTopicsResponse> {
   for (const topic of found) {
-    const isKept = services.mirrored?.hasTopic(topic.name) === true
+    const isMirrored = services.mirrored?.hasTopic(topic.name) === true
     responses.push(
-      result(topic.name, topic.topicId, isKept ? refusal : yield* deleted(services, topic)),
+      result(topic.name, topic.topicId, isMirrored ? refusal : yield* deleteOne(services, topic)),
     )
     yield
   }
   return { responses }
 }
 
-function* deleted({ topics, logs }: AdminServices, topic: TopicImage): Steps<ApiError> {
+function* deleteOne({ topics, logs }: AdminServices, topic: TopicImage): Steps<ApiError> {
   const steps = function* (): Steps<boolean> {
     // Another request may have deleted the topic since it was looked up.
     if (!(yield* topics.deleteInSteps(topic))) return false
-    yield* awaitInSteps(logs.syncRoot())
+    yield* awaitInSteps(logs.syncLogDir())
     return true
   }
   return yield* attemptedInSteps(steps(), (isDeleted) =>

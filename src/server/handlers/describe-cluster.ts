@@ -11,8 +11,8 @@ import { clusterOperations } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** The two values of a request's endpoint type. */
-const BROKERS = 1
-const CONTROLLERS = 2
+const BROKER_ENDPOINT = 1
+const CONTROLLER_ENDPOINT = 2
 const ENDPOINT_TYPE_VERSION = 1
 
 /** Kafka: core/server/KafkaApis.scala, handleDescribeCluster; AuthHelper.scala, computeDescribeClusterResponse */
@@ -23,14 +23,15 @@ export function describeClusterHandler({ metadata, nodes }: BrokerServices): Api
     response: DESCRIBE_CLUSTER_RESPONSE,
     cost: { maxElements: FEW_ELEMENTS },
     handle: (request, { apiVersion, advertised, rights }) => {
-      const endpointType = apiVersion < ENDPOINT_TYPE_VERSION ? BROKERS : request.endpointType
-      if (endpointType === CONTROLLERS) {
+      const endpointType =
+        apiVersion < ENDPOINT_TYPE_VERSION ? BROKER_ENDPOINT : request.endpointType
+      if (endpointType === CONTROLLER_ENDPOINT) {
         return refused(
           'MISMATCHED_ENDPOINT_TYPE',
           'The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER',
         )
       }
-      if (endpointType !== BROKERS) {
+      if (endpointType !== BROKER_ENDPOINT) {
         return refused('UNSUPPORTED_ENDPOINT_TYPE', `Unsupported endpoint type ${endpointType}`)
       }
       const { clusterId, nodeId } = metadata.image

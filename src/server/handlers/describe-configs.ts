@@ -11,7 +11,7 @@ import {
 import {
   apiError,
   DEFAULT_MESSAGES,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
@@ -76,7 +76,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         shared.set(key, entry)
         return entry
       }
-      function* one(resource: DescribeConfigsResource): Steps<DescribeConfigsResult> {
+      function* describeResource(resource: DescribeConfigsResource): Steps<DescribeConfigsResult> {
         const { resourceType, resourceName, configurationKeys } = resource
         const found =
           fault ?? refusalOf(resource, rights) ?? (yield* describe(services, resource, facts))
@@ -103,7 +103,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       const results = new Map<string, DescribeConfigsResult>()
       for (const resource of request.resources) {
         const key = keyOf(resource)
-        if (!results.has(key)) results.set(key, yield* one(resource))
+        if (!results.has(key)) results.set(key, yield* describeResource(resource))
         yield
       }
       return { throttleTimeMs: 0, results: [...results.values()] }
@@ -201,12 +201,12 @@ function* describe(
     case RESOURCE_TYPES.broker: {
       if (name === '') return yield* descriptions.cluster()
       const refusal = checkNode(name, `expected ${nodeId} or empty string, but received`, nodeId)
-      return isRefusal(refusal) ? refusal : yield* descriptions.node(facts)
+      return isApiFailure(refusal) ? refusal : yield* descriptions.node(facts)
     }
     case RESOURCE_TYPES.brokerLogger: {
       if (name === '') return apiError('INVALID_REQUEST', 'Broker id must not be empty')
       const refusal = checkNode(name, `expected ${nodeId} but received`, nodeId)
-      return isRefusal(refusal) ? refusal : []
+      return isApiFailure(refusal) ? refusal : []
     }
     case RESOURCE_TYPES['client-metrics']:
       return name === ''

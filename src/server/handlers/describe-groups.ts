@@ -8,7 +8,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations } from '../security/authorizer.ts'
-import { keptName } from '../long-names.ts'
+import { truncateLongName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
 import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
@@ -26,16 +26,17 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
     if (group === undefined || group === 'consumer') {
       const isError = apiVersion >= NOT_FOUND_VERSION
       return {
-        ...NOTHING,
+        ...EMPTY_DESCRIPTION,
         groupId,
         groupState: 'Dead',
         ...(isError && {
           errorCode: ERROR_CODES.GROUP_ID_NOT_FOUND,
-          errorMessage: `Group ${keptName(groupId)} ${group === undefined ? 'not found' : 'is not a classic group'}.`,
+          errorMessage: `Group ${truncateLongName(groupId)} ${group === undefined ? 'not found' : 'is not a classic group'}.`,
         }),
       }
     }
-    if (typeof group === 'string') return { ...NOTHING, groupId, errorCode: ERROR_CODES[group] }
+    if (typeof group === 'string')
+      return { ...EMPTY_DESCRIPTION, groupId, errorCode: ERROR_CODES[group] }
     return {
       errorCode: ERROR_CODES.NONE,
       groupId,
@@ -63,7 +64,11 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
     *handle(request, { apiVersion, rights }) {
       const one = (groupId: string): DescribedGroup => {
         if (!rights.may('describe', 'group', groupId)) {
-          return { ...NOTHING, groupId, errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED }
+          return {
+            ...EMPTY_DESCRIPTION,
+            groupId,
+            errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED,
+          }
         }
         const group = describe(groupId, apiVersion)
         const isAsked = apiVersion >= OPERATIONS_VERSION && request.includeAuthorizedOperations
@@ -76,7 +81,7 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
   })
 }
 
-const NOTHING = {
+const EMPTY_DESCRIPTION = {
   errorCode: ERROR_CODES.NONE as number,
   groupState: '',
   protocolType: '',

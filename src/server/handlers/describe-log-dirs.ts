@@ -16,7 +16,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { type ManagedLog, MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
-import { openRest } from '../scheduling/background.ts'
+import { openRemainingLogs } from '../scheduling/background.ts'
 import { partitionKey } from '../replicas/partition.ts'
 
 /** First version with the size of the disk. */
@@ -34,7 +34,7 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
         const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
         return { throttleTimeMs: 0, errorCode, results: [] }
       }
-      await openRest(logs)
+      await openRemainingLogs(logs)
       return schedule.run(describe(request, apiVersion))
     },
   })
@@ -91,9 +91,9 @@ function* topicsIn(
  * Returns the total and usable bytes of a log directory's disk. The disk may have failed without
  * the broker having noticed yet, which gives a storage error.
  */
-function diskOf(root: string): Partial<DescribeLogDirsResult> {
+function diskOf(logDir: string): Partial<DescribeLogDirsResult> {
   try {
-    const { blocks, bavail, bsize } = statfsSync(root, { bigint: true })
+    const { blocks, bavail, bsize } = statfsSync(logDir, { bigint: true })
     return { totalBytes: blocks * bsize, usableBytes: bavail * bsize }
   } catch {
     return { errorCode: ERROR_CODES.KAFKA_STORAGE_ERROR, topics: [] }

@@ -36,7 +36,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
       ? undefined
       : apiError('UNKNOWN_TOPIC_OR_PARTITION', DEFAULT_MESSAGES.UNKNOWN_TOPIC_OR_PARTITION)
   }
-  const knownTo = (
+  const producerStateOf = (
     topic: string,
     partitionIndex: number,
     rights: Rights,
@@ -45,7 +45,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     if (error !== undefined) return error
     const partition = replicas.readable(topic, partitionIndex)
     if (typeof partition === 'string') return apiError(partition)
-    if (!replicas.scans.hasProducers(partition.log)) return apiError('NOT_LEADER_OR_FOLLOWER')
+    if (!replicas.scans.hasProducerState(partition.log)) return apiError('NOT_LEADER_OR_FOLLOWER')
     return partition.log.producerState
   }
   return serveApi({
@@ -68,7 +68,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     for (const { name, partitionIndexes } of yield* partitionsWithoutRepetitions(topics)) {
       const partitions: PartitionResponse[] = []
       for (const partitionIndex of partitionIndexes) {
-        const known = knownTo(name, partitionIndex, rights)
+        const known = producerStateOf(name, partitionIndex, rights)
         if ('errorCode' in known) partitions.push({ partitionIndex, ...known, activeProducers: [] })
         else {
           const activeProducers = yield* retryIfChanged(

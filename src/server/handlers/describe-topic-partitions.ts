@@ -112,7 +112,7 @@ function* page(
     }
     const end = Math.min(first + left, topic.partitions.length)
     const topicAuthorizedOperations = operationsOn(name)
-    topics.push({ ...described(services, topic, first, end), topicAuthorizedOperations })
+    topics.push({ ...describeTopic(services, topic, first, end), topicAuthorizedOperations })
     if (end < topic.partitions.length) {
       return { topics, nextCursor: { topicName: name, partitionIndex: end } }
     }
@@ -121,7 +121,7 @@ function* page(
   return { topics, nextCursor: null }
 }
 
-function described(
+function describeTopic(
   services: BrokerServices,
   { name, topicId, partitions }: TopicImage,
   first: number,

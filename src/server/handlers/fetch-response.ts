@@ -14,7 +14,7 @@ import {
 import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import type { OpenFile } from '../../storage/index.ts'
-import { FileRecords } from '../network/file-records.ts'
+import { SegmentRecords } from '../network/file-records.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'
 import { type Fetch, recordsBytes } from '../replicas/fetch-reader.ts'
@@ -67,7 +67,7 @@ export function* fetchResponse(
   // A small response is built without a pause, because retention could close its files during one.
   const isLarge = results.length > MANY_ELEMENTS
   if (isLarge) yield
-  if (fetch.follower === undefined && quotas.fetch.concerns(context)) {
+  if (fetch.follower === undefined && quotas.fetch.hasLimit(context)) {
     const responses = topicResponses(session, results, {
       answered: session.answeredBy(outcomesOf(results)),
       apiVersion,
@@ -104,7 +104,7 @@ export function* fetchResponse(
 export function* filesIn({ responses = [] }: FetchResponse): Iterable<OpenFile> {
   for (const { partitions = [] } of responses) {
     for (const { records } of partitions) {
-      if (records instanceof FileRecords && records.sizeInBytes > 0) yield records.slice.file
+      if (records instanceof SegmentRecords && records.sizeInBytes > 0) yield records.slice.file
     }
   }
 }
@@ -131,7 +131,7 @@ function outcomeOf(result: ReadResult): FetchOutcome {
     logStartOffset: result.logStartOffset,
     recordsBytes: recordsBytes(result),
     isDiverging: result.divergingEpoch !== undefined,
-    isElsewhere: result.preferredReadReplica !== undefined,
+    hasPreferredReplica: result.preferredReadReplica !== undefined,
   }
 }
 
@@ -189,6 +189,6 @@ function partitionData(target: FetchTarget, result: ReadResult, apiVersion: numb
     records:
       data?.slice === undefined || recordsBytes(result) === 0
         ? NO_BYTES
-        : (result.records ?? new FileRecords(data.slice)),
+        : (result.records ?? new SegmentRecords(data.slice)),
   }
 }

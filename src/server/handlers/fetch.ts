@@ -11,7 +11,7 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE, type FetchResponse } from '../../protocol/messages/fetch-response.ts'
 import type { Isolation } from '../../storage/index.ts'
-import { keptName } from '../long-names.ts'
+import { truncateLongName } from '../long-names.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { DelayedFetch } from '../replicas/delayed-fetch.ts'
@@ -182,7 +182,9 @@ function* resolveFetch(
   const follower = followerOf(request, context.apiVersion)
   const isConsumer = follower === undefined
   const rackId =
-    isConsumer && context.apiVersion >= RACK_VERSION ? keptName(request.rackId ?? '') : undefined
+    isConsumer && context.apiVersion >= RACK_VERSION
+      ? truncateLongName(request.rackId ?? '')
+      : undefined
   const client = { isConsumer, rackId }
   // Soon after a start, finding a partition may have to open its log.
   const parts = yield* mapStepByStep(session.targets, (target) =>
@@ -191,7 +193,7 @@ function* resolveFetch(
   const maxBytes = Math.min(
     request.maxBytes,
     services.config.number('fetch.max.bytes'),
-    isConsumer ? services.quotas.fetch.mostAtOnce(context) : Infinity,
+    isConsumer ? services.quotas.fetch.maxBurst(context) : Infinity,
   )
   const minBytes = Math.min(request.minBytes, maxBytes)
   const isolation = isolationOf(request, follower)

@@ -49,7 +49,7 @@ export function findCoordinatorHandler({ metadata, topics, readOnly }: BrokerSer
     },
     function* (kind) {
       if (readOnly) return undefined
-      const failure = yield* topics.internalOrFailure(
+      const failure = yield* topics.tryEnsureInternal(
         kind === 'group' ? OFFSETS_TOPIC : TRANSACTIONS_TOPIC,
       )
       return failure && ['COORDINATOR_NOT_AVAILABLE', failure.message]
@@ -89,7 +89,7 @@ export function coordinatorHandler(
     }
     return ['INVALID_REQUEST', keyType === SHARE ? '' : DEFAULT_MESSAGES.INVALID_REQUEST]
   }
-  const answered = function* (
+  const answerAll = function* (
     { keyType, key: only, coordinatorKeys }: FindCoordinatorRequest,
     context: RequestContext,
   ): Steps<FindCoordinatorResponse> {
@@ -116,7 +116,7 @@ export function coordinatorHandler(
     api: APIS.FindCoordinator,
     request: FIND_COORDINATOR_REQUEST,
     response: FIND_COORDINATOR_RESPONSE,
-    handle: answered,
+    handle: answerAll,
   })
 }
 

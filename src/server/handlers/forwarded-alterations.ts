@@ -12,12 +12,17 @@ import { brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-set
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { unenforcedRefusal } from '../security/unenforced-configs.ts'
 import { kafkaBrokerFault } from '../topics/config-checks.ts'
-import { type AlteredResources, keyOf, type Resource, targetsOf } from './alter-resources.ts'
-import { OPERATIONS } from './incremental-alter-configs.ts'
+import {
+  type AlteredResources,
+  resourceKeyOf,
+  type RequestedResource,
+  targetsOf,
+} from './alter-resources.ts'
+import { CONFIG_OPERATIONS } from './incremental-alter-configs.ts'
 
 interface Config {
   readonly name: string
@@ -29,8 +34,8 @@ interface Config {
   readonly configOperation?: number
 }
 
-type Resources = readonly Resource<Config>[]
-type Refusals = ReadonlyMap<Resource<Config>, ApiError>
+type Resources = readonly RequestedResource<Config>[]
+type Refusals = ReadonlyMap<RequestedResource<Config>, ApiError>
 
 /**
  * Sends a request to the controllers, and resolves to their response, or to undefined if the
@@ -38,7 +43,7 @@ type Refusals = ReadonlyMap<Resource<Config>, ApiError>
  */
 export type Forward = (context: RequestContext, frame: Buffer) => Promise<Buffer | undefined>
 
-const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
+const EMPTY_RESPONSE: AlteredResources = { throttleTimeMs: 0, responses: [] }
 
 /**
  * Makes the handlers of AlterConfigs and IncrementalAlterConfigs for a broker in a Kafka cluster,
@@ -49,7 +54,7 @@ const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
  */
 export function forwardedAlterationHandlers(
   image: () => MetadataImage,
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   forward: Forward,
 ): ApiHandler[] {
   return [
@@ -70,7 +75,7 @@ export function forwardedAlterationHandlers(
       body: Request,
       context: RequestContext,
     ): Promise<AlteredResources | undefined> => {
-      if (body.resources.length === 0) return NOTHING_ASKED
+      if (body.resources.length === 0) return EMPTY_RESPONSE
       const { apiVersion, clientId, schedule } = context
       const header = { apiVersion, clientId, correlationId: 0 }
       const frame = await schedule.run(writeRequestInSteps(request, header, body))
@@ -91,7 +96,7 @@ export function forwardedAlterationHandlers(
         const resources = body.resources.filter((resource) => !refusals.has(resource))
         const answer = await ask({ ...body, resources }, context)
         if (answer === undefined) return CLOSE_CONNECTION
-        return context.schedule.run(inOrder(body.resources, refusals, answer))
+        return context.schedule.run(mergeResults(body.resources, refusals, answer))
       },
     })
   }
@@ -100,11 +105,12 @@ export function forwardedAlterationHandlers(
 function* refusalsOf(
   resources: Resources,
   { nodeId, features }: MetadataImage,
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
 ): Steps<Refusals> {
-  const needsValue = ({ configOperation }: Config): boolean => configOperation !== OPERATIONS.delete
+  const needsValue = ({ configOperation }: Config): boolean =>
+    configOperation !== CONFIG_OPERATIONS.delete
   const find = yield* targetsOf(resources, nodeId, needsValue)
-  const refusals = new Map<Resource<Config>, ApiError>()
+  const refusals = new Map<RequestedResource<Config>, ApiError>()
   for (const resource of resources) {
     const target = find(resource)
     yield
@@ -132,20 +138,20 @@ function* checkChanges(
   node: string,
   configs: readonly Config[],
   level: number,
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
 ): Steps<ApiError | undefined> {
   const added = new Map<string, string>()
-  for (const { name, value, configOperation = OPERATIONS.set } of configs) {
+  for (const { name, value, configOperation = CONFIG_OPERATIONS.set } of configs) {
     yield
     switch (configOperation) {
-      case OPERATIONS.set:
+      case CONFIG_OPERATIONS.set:
         added.set(name, value ?? '')
         break
-      case OPERATIONS.delete:
+      case CONFIG_OPERATIONS.delete:
         break
-      case OPERATIONS.append:
-      case OPERATIONS.subtract: {
-        const isAppend = configOperation === OPERATIONS.append
+      case CONFIG_OPERATIONS.append:
+      case CONFIG_OPERATIONS.subtract: {
+        const isAppend = configOperation === CONFIG_OPERATIONS.append
         if (brokerSettingsAt(level).get(name)?.type !== 'LIST') {
           const operation = isAppend ? 'append' : 'subtract'
           return apiError(
@@ -170,17 +176,19 @@ function* checkChanges(
  * Merges the local refusals and the controllers' results into the order of the request. The
  * controllers answer in an order of their own.
  */
-function* inOrder(
+function* mergeResults(
   resources: Resources,
   refusals: Refusals,
   answer: AlteredResources,
 ): Steps<AlteredResources> {
   const decided = new Map<string, ApiError>()
-  yield* eachInSteps(answer.responses, (response) => decided.set(keyOf(response), response))
+  yield* eachInSteps(answer.responses, (response) => decided.set(resourceKeyOf(response), response))
   const responses = yield* mapInSteps(resources, (resource) => {
     const { resourceType, resourceName } = resource
     const { errorCode, errorMessage } =
-      refusals.get(resource) ?? decided.get(keyOf(resource)) ?? apiError('UNKNOWN_SERVER_ERROR')
+      refusals.get(resource) ??
+      decided.get(resourceKeyOf(resource)) ??
+      apiError('UNKNOWN_SERVER_ERROR')
     return { errorCode, errorMessage, resourceType, resourceName }
   })
   return { ...answer, responses }

@@ -11,7 +11,7 @@ import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import type { ConfigKey } from '../../internal-topics/configs/type.ts'
 import type { AdminServices } from '../services.ts'
 import { hasLongSettings } from './describe-configs.ts'
-import type { AlterableResource, ConfigChanges } from '../topics/config-manager.ts'
+import type { AlterableResource, ResourceConfigChanges } from '../topics/config-manager.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
 /**
@@ -19,7 +19,7 @@ import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.
  *
  * Kafka: clients/admin/AlterConfigOp.java
  */
-export const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
+export const CONFIG_OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
 /**
  * Sets and removes configs, and appends to or subtracts from list values. Configs that a request
@@ -41,7 +41,7 @@ export function incrementalAlterConfigsHandler(services: AdminServices): ApiHand
         request,
         rights,
         (target, { configs }) => changesOf(services, target, configs),
-        ({ configOperation }) => configOperation !== OPERATIONS.delete,
+        ({ configOperation }) => configOperation !== CONFIG_OPERATIONS.delete,
       ),
   })
 }
@@ -59,20 +59,20 @@ function changesOf(
   services: AdminServices,
   target: AlterableResource,
   configs: readonly AlterableConfig[],
-): ConfigChanges | ApiError {
+): ResourceConfigChanges | ApiError {
   const changes = new Map<string, string | undefined>()
   for (const { name, configOperation, value } of configs) {
     const text = value ?? ''
     switch (configOperation) {
-      case OPERATIONS.set:
+      case CONFIG_OPERATIONS.set:
         changes.set(name, text)
         break
-      case OPERATIONS.delete:
+      case CONFIG_OPERATIONS.delete:
         changes.set(name, undefined)
         break
-      case OPERATIONS.append:
-      case OPERATIONS.subtract: {
-        const isAppend = configOperation === OPERATIONS.append
+      case CONFIG_OPERATIONS.append:
+      case CONFIG_OPERATIONS.subtract: {
+        const isAppend = configOperation === CONFIG_OPERATIONS.append
         const key = TABLES[target.type]?.get(name)
         if (key?.type !== 'LIST') {
           const operation = isAppend ? 'APPEND' : 'SUBTRACT'

@@ -64,7 +64,7 @@ import { writeTxnMarkersHandler } from './write-txn-markers.ts'
 export function apiHandlers(
   services: BrokerServices,
   authentication?: Authentication,
-  others: readonly ApiHandler[] = [],
+  overrides: readonly ApiHandler[] = [],
 ): readonly ApiHandler[] {
   const hasSasl = authentication !== undefined
   const own: readonly ApiHandler[] = [
@@ -124,7 +124,7 @@ export function apiHandlers(
   const served = own
     .filter(({ writes }) => !services.readOnly || !writes)
     .map((handler) => afterCoordinatorLog(handler, services))
-    .map((handler) => others.find(({ api }) => api === handler.api) ?? handler)
+    .map((handler) => overrides.find(({ api }) => api === handler.api) ?? handler)
     .map((handler) => (handler.namesPartitions ? { ...handler, maxElements } : handler))
   return served
 }

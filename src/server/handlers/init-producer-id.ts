@@ -41,11 +41,11 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       if (transactionalId !== null && !rights.may('write', 'transactionalId', transactionalId)) {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
-      return assigned(request, apiVersion, rights)
+      return assignProducerId(request, apiVersion, rights)
     },
   })
 
-  function* assigned(
+  function* assignProducerId(
     request: InitProducerIdRequest,
     apiVersion: number,
     rights: Rights,

@@ -65,7 +65,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             clientId: clientId ?? '',
             clientHost: clientHost(connection.socket.remoteAddress),
           },
-          answering(resolve, apiVersion, schedule),
+          answerCallback(resolve, apiVersion, schedule),
         )
         const joined = schedule.run(thenReleased(steps, connection))
         if (joined instanceof Promise) joined.catch(reject)
@@ -91,7 +91,7 @@ function* thenReleased(steps: Steps<void>, connection: Connection): Steps<void> 
  * The end of a join phase produces thousands of answers at once. `runSoon` spreads their delivery
  * over turns of the event loop.
  */
-function answering(
+function answerCallback(
   resolve: (response: JoinGroupResponse) => void,
   apiVersion: number,
   schedule: RequestSchedule,

@@ -23,12 +23,12 @@ export function leaveGroupHandler({ groups }: BrokerServices): ApiHandler {
     response: LEAVE_GROUP_RESPONSE,
     handle: (request, { apiVersion, rights }) =>
       rights.may('read', 'group', request.groupId)
-        ? left(groups, request, apiVersion)
+        ? leaveGroup(groups, request, apiVersion)
         : { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, members: [] },
   })
 }
 
-function* left(
+function* leaveGroup(
   groups: BrokerServices['groups'],
   request: LeaveGroupRequest,
   apiVersion: number,

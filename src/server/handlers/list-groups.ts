@@ -7,7 +7,7 @@ import {
 } from '../../protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { filterInSteps, mapInSteps } from '../../base/concurrency/steps.ts'
-import type { ListedGroup } from '../groups/description.ts'
+import type { GroupOverview } from '../groups/description.ts'
 import type { BrokerServices } from '../services.ts'
 
 const STATE_VERSION = 4
@@ -31,12 +31,17 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
       const states = new Set(statesFilter.map((state) => lowered(state.trim())))
       const types = new Set(typesFilter.map(lowered))
       const seesAll = rights.may('describe', 'cluster')
-      const isWanted = ({ groupId, state, type }: ListedGroup): boolean =>
+      const isWanted = ({ groupId, state, type }: GroupOverview): boolean =>
         (seesAll || rights.may('describe', 'group', groupId)) &&
         (types.size === 0 || types.has(type)) &&
         (states.size === 0 || states.has(state.toLowerCase()))
       // The entries are built without a spread, which is slow, because there may be 200,000 groups.
-      const one = ({ groupId, protocolType, state, type }: ListedGroup): ListedGroupOfVersion => ({
+      const one = ({
+        groupId,
+        protocolType,
+        state,
+        type,
+      }: GroupOverview): ListedGroupOfVersion => ({
         groupId,
         protocolType,
         groupState: apiVersion >= STATE_VERSION ? state : undefined,

@@ -26,7 +26,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
-import type { LostOffsets } from '../replicas/lost-offsets.ts'
+import type { LostOffsetGuard } from '../replicas/lost-offsets.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
@@ -70,7 +70,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
-      const own = replicas.codecs.until(connection.signal)
+      const own = replicas.codecs.forClient(connection.signal)
       const { lostOffsets } = replicas
       const endMs = performance.now() + MAX_MS
       const answer = function* (
@@ -109,7 +109,11 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         for (const { name, partitions } of request.topics) {
           const answers: ListOffsetsPartitionResponse[] = []
           for (const wanted of partitions) {
-            answers.push(yield* withPlace(unpacking, own, (codecs) => answer(name, wanted, codecs)))
+            answers.push(
+              yield* withDecompressionSlot(unpacking, own, (codecs) =>
+                answer(name, wanted, codecs),
+              ),
+            )
             yield
           }
           topics.push({ name, partitions: answers })
@@ -134,26 +138,26 @@ function isSearch({ timestamp }: ListOffsetsPartition): boolean {
  * none is free, the search is abandoned, so that it waits without keeping the batch, and is
  * repeated once it has a slot.
  */
-function* withPlace<Result>(
-  places: Semaphore,
+function* withDecompressionSlot<Result>(
+  slots: Semaphore,
   codecs: BatchCodecs,
   search: (codecs: BatchCodecs) => Steps<Result>,
 ): Steps<Result> {
-  const place = { isHeld: false, wasRefused: false }
+  const slot = { isHeld: false, wasRefused: false }
   const decompress: BatchCodecs['decompress'] = (...batch) => {
-    if (!place.isHeld) {
-      place.wasRefused = places.isFull
-      if (place.wasRefused) throw new CompressionFailedError('other searches come first')
-      place.isHeld = true
-      void places.acquire()
+    if (!slot.isHeld) {
+      slot.wasRefused = slots.isFull
+      if (slot.wasRefused) throw new CompressionFailedError('other searches come first')
+      slot.isHeld = true
+      void slots.acquire()
     }
     return codecs.decompress(...batch)
   }
   try {
     const result = yield* search({ ...codecs, decompress })
-    return place.wasRefused ? yield* places.hold(search(codecs)) : result
+    return slot.wasRefused ? yield* slots.hold(search(codecs)) : result
   } finally {
-    if (place.isHeld) places.release()
+    if (slot.isHeld) slots.release()
   }
 }
 
@@ -168,7 +172,7 @@ function* lookup(
   }: {
     readonly apiVersion: number
     readonly codecs: BatchCodecs
-    readonly lostOffsets: LostOffsets | undefined
+    readonly lostOffsets: LostOffsetGuard | undefined
   },
 ): Steps<ListOffsetsPartitionResponse> {
   const { timestamp, partitionIndex } = wanted
@@ -193,7 +197,7 @@ function* lookup(
     ...(apiVersion >= LEADER_EPOCH_VERSION && { leaderEpoch: epoch }),
   })
   if (
-    followers?.knowHighWatermark === false &&
+    followers?.isHighWatermarkKnown === false &&
     request.replicaId === -1 &&
     timestamp !== EARLIEST
   ) {
@@ -204,11 +208,11 @@ function* lookup(
   // that began after them would never learn of the loss.
   const lostStart = timestamp === EARLIEST ? lostOffsets?.findStart(log) : undefined
   if (lostStart !== undefined) return found(lostStart, -1n, -1)
-  const place = yield* withoutBlocking(() => log.offsetForTimestampInSteps(timestamp, codecs))
+  const match = yield* withoutBlocking(() => log.offsetForTimestampInSteps(timestamp, codecs))
   // A record that the isolation level hides counts as not found. The offsets at which a log or a
   // tier begins or ends are returned as they are.
-  if (place === undefined || (isSearch(wanted) && place.offset >= bound)) return found(-1n, -1n, -1)
-  return found(place.offset, place.timestamp, place.leaderEpoch ?? -1)
+  if (match === undefined || (isSearch(wanted) && match.offset >= bound)) return found(-1n, -1n, -1)
+  return found(match.offset, match.timestamp, match.leaderEpoch ?? -1)
 }
 
 function refused(

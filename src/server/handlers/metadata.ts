@@ -99,11 +99,11 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         }
       }
       if (isAll) {
-        return all(rights, apiVersion, finish)
+        return describeAll(rights, apiVersion, finish)
       }
       const { controllers } = topics
-      const answered = function* (): Steps<MetadataResponse> {
-        const wanted = yield* once(request.topics ?? [])
+      const describeRequested = function* (): Steps<MetadataResponse> {
+        const wanted = yield* distinctTopics(request.topics ?? [])
         const created =
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
         let createsHere = created <= MAX_NEW_PARTITIONS
@@ -114,7 +114,14 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         // described only after the wait, and `readmit` lets only a few requests continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
-          found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
+          found.push(
+            yield* findOrCreateTopic(services, topic, {
+              mayCreate,
+              createsHere,
+              apiVersion,
+              rights,
+            }),
+          )
           if (connection.isClosed || (connection.leaving.aborted && found.length > FEW_ELEMENTS))
             createsHere = false
           yield
@@ -124,17 +131,19 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         }
         const answers: MetadataResponseTopic[] = []
         for (const each of found) {
-          answers.push('errorCode' in each ? each : yield* known(services, each, apiVersion))
+          answers.push(
+            'errorCode' in each ? each : yield* describeTopic(services, each, apiVersion),
+          )
           yield
         }
         if (mayCreate) controllers?.create(missingOf(answers), context)
         return yield* finish(answers)
       }
-      return answered()
+      return describeRequested()
     },
   })
 
-  function* all(
+  function* describeAll(
     rights: Rights,
     apiVersion: number,
     finish: (answers: MetadataResponseTopic[]) => Generator<void, MetadataResponse, void>,
@@ -142,7 +151,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     const answers: MetadataResponseTopic[] = []
     for (const topic of metadata.image.topics.values()) {
       if (rights.may('describe', 'topic', topic.name))
-        answers.push(yield* known(services, topic, apiVersion))
+        answers.push(yield* describeTopic(services, topic, apiVersion))
       yield
     }
     return yield* finish(answers)
@@ -152,7 +161,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
    * Removes repeated topics, so that each is answered once. If an entry has an id, its name is
    * ignored.
    */
-  function once(wanted: readonly MetadataRequestTopic[]): Steps<MetadataRequestTopic[]> {
+  function distinctTopics(wanted: readonly MetadataRequestTopic[]): Steps<MetadataRequestTopic[]> {
     const keyOf = ({ topicId, name }: MetadataRequestTopic): string =>
       topicId === ZERO_UUID ? ` ${name ?? ''}` : topicId
     const isNew = withoutRepetitions()
@@ -168,7 +177,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     return unknown.length * config.number('num.partitions')
   }
 
-  function* one(
+  function* findOrCreateTopic(
     { metadata: store }: BrokerServices,
     wanted: MetadataRequestTopic,
     options: {
@@ -214,7 +223,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
     }
     try {
-      yield* isInternal ? topics.internal(name) : topics.createByDefault(name)
+      yield* isInternal ? topics.ensureInternal(name) : topics.createByDefault(name)
     } catch (error) {
       return refused(errorNameOf(error), name, ZERO_UUID, apiVersion)
     }
@@ -243,7 +252,7 @@ function missingOf(answers: readonly MetadataResponseTopic[]): readonly string[]
   )
 }
 
-function* known(
+function* describeTopic(
   services: BrokerServices,
   topic: TopicImage,
   apiVersion: number,

@@ -3,7 +3,7 @@ import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-req
 import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
-import { commitKnown } from './committed-topics.ts'
+import { commitValidOffsets } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
@@ -24,7 +24,7 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
       const isAllowed = rights.may('read', 'group', groupId)
       const refused = isAllowed ? undefined : 'GROUP_AUTHORIZATION_FAILED'
       const asked = { topics, byId: apiVersion >= TOPIC_ID_VERSION, rights, refused } as const
-      return commitKnown(metadata, asked, (offsets) =>
+      return commitValidOffsets(metadata, asked, (offsets) =>
         groups.commitOffsets({
           groupId,
           memberId,

@@ -10,7 +10,7 @@ import {
   apiError,
   type ApiError,
   CLUSTER_REFUSED,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
@@ -68,7 +68,9 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
       const responses = []
       for (const { name, partitions } of topics) {
         const results = yield* mapStepByStep(partitions, (partition) => {
-          const { errorCode, errorMessage } = isRefusal(outcome) ? outcome : answer(name, partition)
+          const { errorCode, errorMessage } = isApiFailure(outcome)
+            ? outcome
+            : answer(name, partition)
           return { partitionIndex: partition.partitionIndex, errorCode, errorMessage }
         })
         responses.push({ name, partitions: results })

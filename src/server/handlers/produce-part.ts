@@ -7,7 +7,7 @@ import type {
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { ProducedBatch } from '../replicas/produce-records.ts'
-import type { AppendResult } from '../replicas/replica-appender.ts'
+import type { PartitionAppendResult } from '../replicas/replica-appender.ts'
 
 /** One partition of a produce request. Each phase of the handler fills in more of it. */
 export interface ProducePart {
@@ -22,11 +22,11 @@ export interface ProducePart {
   /** The proof that the partition is part of the producer's transaction. */
   guard: VerificationGuard | undefined
   /** The outcome. Once a part has an error here, the later phases skip it. */
-  result: AppendResult | undefined
+  result: PartitionAppendResult | undefined
 }
 
 /** Lists the partitions in the order of the request. Every field is set at once, because objects that grow are slow in V8. */
-export function partsOf({ topicData }: ProduceRequest): readonly ProducePart[] {
+export function producePartsOf({ topicData }: ProduceRequest): readonly ProducePart[] {
   const parts: ProducePart[] = []
   for (const topic of topicData) {
     for (const data of topic.partitionData) {

@@ -12,7 +12,7 @@ import { CLOSE_CONNECTION, NO_RESPONSE, type Reply } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'
 import type { Partition } from '../replicas/partition.ts'
-import { type AppendResult, rejected } from '../replicas/replica-appender.ts'
+import { type PartitionAppendResult, rejected } from '../replicas/replica-appender.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 import type { ProducePart } from './produce-part.ts'
@@ -73,7 +73,9 @@ export function produceReply(
  * number of invalid records. Each result keeps at least its first. Without the limit a small
  * compressed request could have a response of megabytes.
  */
-export function recordErrorLimit(requestBytes: number): (result: AppendResult) => AppendResult {
+export function recordErrorLimit(
+  requestBytes: number,
+): (result: PartitionAppendResult) => PartitionAppendResult {
   const proportional = Math.max(FEW_ELEMENTS, Math.floor(requestBytes / MIN_RECORD_BYTES))
   let left = Math.min(MAX_RECORD_ERRORS, proportional)
   return (result) => {
@@ -89,7 +91,7 @@ export function recordErrorLimit(requestBytes: number): (result: AppendResult) =
  * `max.message.bytes`, has rejected a batch.
  */
 function limitMessage(
-  { errorCode }: AppendResult,
+  { errorCode }: PartitionAppendResult,
   partition: Partition | undefined,
   config: BrokerServices['config'],
 ): string | undefined {

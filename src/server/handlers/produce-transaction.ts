@@ -7,7 +7,7 @@ import type { ErrorName } from '../../base/error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
-import { type AppendResult, rejected } from '../replicas/replica-appender.ts'
+import { type PartitionAppendResult, rejected } from '../replicas/replica-appender.ts'
 import type { TransactionVerification } from '../transactions/verification.ts'
 import type { ProducePart } from './produce-part.ts'
 
@@ -66,7 +66,7 @@ export function* verifyTransaction(
   if (first === undefined) return
   const { producerId, producerEpoch } = first
   const keptBytes = requestBytes + parts.length * WAITING_PARTITION_BYTES
-  let verdicts = verification.verifyPatiently(
+  let verdicts = verification.verifyWithRetries(
     { transactionalId, producerId, producerEpoch, keptBytes },
     appends,
     apiVersion >= EPOCH_BUMP_VERSION,
@@ -83,7 +83,7 @@ export function* verifyTransaction(
 }
 
 /** Translates a coordinator's error into one that this client handles. Kafka: ReplicaManager.handleProduceAppend */
-function unverified(error: ErrorName, apiVersion: number): AppendResult {
+function unverified(error: ErrorName, apiVersion: number): PartitionAppendResult {
   const isBusy = error === 'CONCURRENT_TRANSACTIONS' && apiVersion < EPOCH_BUMP_VERSION
   if (isBusy || TRANSIENT.has(error)) {
     const errorMessage = `Unable to verify the partition has been added to the transaction. Underlying error: ${error}`

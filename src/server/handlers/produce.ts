@@ -11,16 +11,16 @@ import { PRODUCE_RESPONSE, type ProduceResponse } from '../../protocol/messages/
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import type { Reply } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { CHUNK_BYTES } from '../network/socket-reader.ts'
+import { READ_CHUNK_BYTES } from '../network/socket-reader.ts'
 import { withoutLongRest } from '../replicas/client-batches.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
 import { checkProducedRecords } from '../replicas/produce-records.ts'
-import { type AppendResult, rejected } from '../replicas/replica-appender.ts'
+import { type PartitionAppendResult, rejected } from '../replicas/replica-appender.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
-import { partsOf, type ProducePart } from './produce-part.ts'
+import { producePartsOf, type ProducePart } from './produce-part.ts'
 import { produceReply, recordErrorLimit } from './produce-response.ts'
 import { EPOCH_BUMP_VERSION, transactionError, verifyTransaction } from './produce-transaction.ts'
 
@@ -35,7 +35,7 @@ const MAX_WORKER_MS = 30_000
  */
 const MANY_WAITING = 10_000
 
-const REPLICA_BEHIND: AppendResult = {
+const REPLICA_BEHIND: PartitionAppendResult = {
   ...rejected('NOT_ENOUGH_REPLICAS'),
   errorMessage: 'An in-sync replica lags behind, and too many batches wait for replicas.',
 }
@@ -72,7 +72,7 @@ function* handleProduce(
   request: ProduceRequest,
   context: RequestContext,
 ): Steps<Reply<ProduceResponse>> {
-  const parts = partsOf(request)
+  const parts = producePartsOf(request)
   // A request for one partition, which is the usual case, does not pause, because each pause reads
   // the clock.
   const hasSteps = parts.length > 1
@@ -130,7 +130,7 @@ function findPartition(
   const partition = replicas.partition(name, data.index)
   if (typeof partition === 'string') return partition
   // `min.insync.replicas` counts only up to the number of replicas, so a single node always has enough.
-  if (acks === ACKS_ALL && partition.followers?.areEnough === false) return 'NOT_ENOUGH_REPLICAS'
+  if (acks === ACKS_ALL && partition.followers?.hasMinIsr === false) return 'NOT_ENOUGH_REPLICAS'
   return partition
 }
 
@@ -144,7 +144,7 @@ function checkLimits(
   part.partition = partition
   checkProducer(services, part)
   const isCrowded = acks === ACKS_ALL && services.waiting.count > MANY_WAITING
-  if (isCrowded && partition.followers?.isOneBehind === true) part.result ??= REPLICA_BEHIND
+  if (isCrowded && partition.followers?.hasLaggingFollower === true) part.result ??= REPLICA_BEHIND
 }
 
 /** Rejects the batch of a new producer if there is no room for its state. */
@@ -169,8 +169,8 @@ function* appendAll(
   const { replicas, verification } = services
   const { maxBatchBytes } = services.config
   const shorten = recordErrorLimit(requestBytes)
-  const writing: [ProducePart, Promise<AppendResult>][] = []
-  const expensive: [ProducePart, () => Promise<AppendResult>][] = []
+  const writing: [ProducePart, Promise<PartitionAppendResult>][] = []
+  const expensive: [ProducePart, () => Promise<PartitionAppendResult>][] = []
   let firstWaiting: Partition | undefined
   for (const [i, part] of parts.entries()) {
     if (i > 0) yield
@@ -230,7 +230,7 @@ function* awaitReplicas(
   if (appended.length === 0) return
   // The records can be freed now, unless the frame came in one read and shares that read's buffer.
   const freedBytes =
-    requestBytes <= CHUNK_BYTES
+    requestBytes <= READ_CHUNK_BYTES
       ? 0
       : parts.reduce((sum, { data }) => sum + (data.records?.length ?? 0), 0)
   connection.releaseFrame(requestBytes - freedBytes + parts.length * WAITING_PARTITION_BYTES)

@@ -9,7 +9,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'
 
-const NOT_ASKED: SaslAuthenticateResponse = {
+const ILLEGAL_STATE_RESPONSE: SaslAuthenticateResponse = {
   errorCode: ERROR_CODES.ILLEGAL_SASL_STATE,
   errorMessage: 'SaslAuthenticate request received after successful authentication',
   authBytes: Buffer.alloc(0),
@@ -29,7 +29,7 @@ export function saslAuthenticateHandler(authentication: Authentication | undefin
       { authBytes },
       context,
     ): SaslAuthenticateResponse | Promise<SaslAuthenticateResponse> =>
-      authentication?.authenticate(authBytes, context) ?? NOT_ASKED,
+      authentication?.authenticate(authBytes, context) ?? ILLEGAL_STATE_RESPONSE,
     endsConnection: ({ errorCode }) => errorCode === ERROR_CODES.SASL_AUTHENTICATION_FAILED,
   })
 }

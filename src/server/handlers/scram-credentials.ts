@@ -34,7 +34,7 @@ import {
   apiError,
   attemptedInSteps,
   CLUSTER_REFUSED,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
@@ -75,7 +75,7 @@ export function alterUserScramCredentialsHandler({ metadata }: AdminServices): A
     writes: true,
     handle: ({ deletions, upsertions }, { rights }) => {
       const users = [...deletions, ...upsertions]
-      if (rights.may('alter', 'cluster')) return altered(metadata, users)
+      if (rights.may('alter', 'cluster')) return alterCredentials(metadata, users)
       const names = [...new Set(users.map(({ name }) => name))]
       return { throttleTimeMs: 0, results: names.map((user) => ({ user, ...CLUSTER_REFUSED })) }
     },
@@ -86,7 +86,7 @@ export function alterUserScramCredentialsHandler({ metadata }: AdminServices): A
  * Validates the entries of all users, and then writes the changes in batches. It pauses after each
  * user and each write.
  */
-function* altered(
+function* alterCredentials(
   metadata: MetadataStore,
   users: readonly (ScramCredentialDeletion | ScramCredentialUpsertion)[],
 ): Steps<AlterUserScramCredentialsResponse> {
@@ -95,16 +95,18 @@ function* altered(
     // The metadata image is not kept in a variable, because each of many waiting requests might
     // then keep a different image in memory.
     const decision = (): Outcome =>
-      'salt' in asked ? upserted(asked, metadata.image) : deleted(asked, metadata.image)
-    outcomes.set(asked.name, outcomes.has(asked.name) ? TWICE : decision())
+      'salt' in asked
+        ? decideUpsertion(asked, metadata.image)
+        : decideDeletion(asked, metadata.image)
+    outcomes.set(asked.name, outcomes.has(asked.name) ? DUPLICATE_USER : decision())
     yield
   }
-  const answers = listed(outcomes)
+  const answers = inKafkaOrder(outcomes)
   const results: AlterUserScramCredentialsResult[] = []
   for (let from = 0; from < answers.length; from += WRITTEN_AT_ONCE) {
     let some = answers.slice(from, from + WRITTEN_AT_ONCE)
     const decide = (): MetadataChange[] => {
-      some = some.map(([user, outcome]) => [user, unlessGone(outcome, metadata.image)])
+      some = some.map(([user, outcome]) => [user, recheckDeletion(outcome, metadata.image)])
       return some.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
     }
     const written = yield* attemptedInSteps(metadata.change(decide))
@@ -120,17 +122,17 @@ function* altered(
  * Checks a deletion again just before it is written. Another request may have deleted the
  * credential meanwhile, and Kafka does not start on a log that removes a credential twice.
  */
-function unlessGone(outcome: Outcome, image: MetadataImage): Outcome {
+function recheckDeletion(outcome: Outcome, image: MetadataImage): Outcome {
   if (!('kind' in outcome) || outcome.kind !== 'set-scram-credential') return outcome
   const { user: name, mechanism, credential } = outcome
-  return credential === undefined ? deleted({ name, mechanism }, image) : outcome
+  return credential === undefined ? decideDeletion({ name, mechanism }, image) : outcome
 }
 
 /**
  * Orders the results as Kafka does: deletions, then upsertions, then errors, each in the iteration
  * order of a Java HashMap.
  */
-function listed(outcomes: ReadonlyMap<string, Outcome>): [user: string, outcome: Outcome][] {
+function inKafkaOrder(outcomes: ReadonlyMap<string, Outcome>): [user: string, outcome: Outcome][] {
   const tables: [string, Outcome][][] = [[], [], []]
   for (const entry of outcomes) tables[tableOf(entry[1])]?.push(entry)
   return tables.flatMap((entries) => hashMapOrder(entries, ([user]) => javaStringHash(user)))
@@ -141,12 +143,16 @@ function tableOf(outcome: Outcome): 0 | 1 | 2 {
   return outcome.kind === 'set-scram-credential' && outcome.credential === undefined ? 0 : 1
 }
 
-const TWICE = apiError(
+const DUPLICATE_USER = apiError(
   'DUPLICATE_RESOURCE',
   'A user credential cannot be altered twice in the same request',
 )
 
-function checked(user: string, mechanism: number, { features }: MetadataImage): ApiError {
+function checkUserAndMechanism(
+  user: string,
+  mechanism: number,
+  { features }: MetadataImage,
+): ApiError {
   if ((features.get(METADATA_VERSION_FEATURE) ?? 0) < RECORD_LEVELS.scram) {
     return apiError('UNSUPPORTED_VERSION', 'The current metadata.version does not support SCRAM')
   }
@@ -156,24 +162,24 @@ function checked(user: string, mechanism: number, { features }: MetadataImage): 
     : apiError('UNSUPPORTED_SASL_MECHANISM', 'Unknown SCRAM mechanism')
 }
 
-function deleted(
+function decideDeletion(
   { name: user, mechanism }: ScramCredentialDeletion,
   image: MetadataImage,
 ): Outcome {
-  const refusal = checked(user, mechanism, image)
-  if (isRefusal(refusal)) return refusal
+  const refusal = checkUserAndMechanism(user, mechanism, image)
+  if (isApiFailure(refusal)) return refusal
   return image.scramCredentials.get(user)?.has(mechanism) === true
     ? { kind: 'set-scram-credential', user, mechanism, credential: undefined }
     : apiError('RESOURCE_NOT_FOUND', 'Attempt to delete a user credential that does not exist')
 }
 
-function upserted(
+function decideUpsertion(
   { name: user, mechanism, iterations, salt, saltedPassword }: ScramCredentialUpsertion,
   image: MetadataImage,
 ): Outcome {
-  const refusal = checked(user, mechanism, image)
+  const refusal = checkUserAndMechanism(user, mechanism, image)
   const name = MECHANISMS.get(mechanism)
-  if (isRefusal(refusal) || name === undefined) return refusal
+  if (isApiFailure(refusal) || name === undefined) return refusal
   if (iterations < MIN_SCRAM_ITERATIONS) {
     return apiError('UNACCEPTABLE_CREDENTIAL', 'Too few iterations')
   }
@@ -214,8 +220,8 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
     const asked = new Map<string, AskedUser>()
     for (const user of isAll ? scramCredentials.keys() : users.map(({ name }) => name)) {
       const key = textKey(user)
-      const own = scramCredentials.get(user)
-      asked.set(key, { user, own, hash: javaStringHash(user), isRepeated: asked.has(key) })
+      const credentials = scramCredentials.get(user)
+      asked.set(key, { user, credentials, hash: javaStringHash(user), isRepeated: asked.has(key) })
       // Pause after each user. A cluster may have very long user names, and a map lookup compares
       // all of those that have the same length.
       yield
@@ -225,16 +231,16 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
       throttleTimeMs: 0,
       errorCode: ERROR_CODES.NONE,
       errorMessage: '', // not null, as in Kafka
-      results: yield* mapInSteps(ordered, ({ user, own, isRepeated }) => {
+      results: yield* mapInSteps(ordered, ({ user, credentials, isRepeated }) => {
         if (isRepeated) {
           const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
           return { user, ...apiError('DUPLICATE_RESOURCE', message), credentialInfos: [] }
         }
-        if (own === undefined) {
+        if (credentials === undefined) {
           const message = `Attempt to describe a user credential that does not exist: ${user}`
           return { user, ...apiError('RESOURCE_NOT_FOUND', message), credentialInfos: [] }
         }
-        const infos = Array.from(own, ([mechanism, { iterations }]) => ({
+        const infos = Array.from(credentials, ([mechanism, { iterations }]) => ({
           mechanism,
           iterations,
         }))
@@ -252,7 +258,7 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
 interface AskedUser {
   readonly user: string
   /** The user's credentials by mechanism, or undefined if the user has none. */
-  readonly own: ReadonlyMap<number, { readonly iterations: number }> | undefined
+  readonly credentials: ReadonlyMap<number, { readonly iterations: number }> | undefined
   readonly hash: number
   readonly isRepeated: boolean
 }

@@ -46,7 +46,7 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
               request.assignments.map((each) => [each.memberId, each.assignment]),
             ),
           },
-          answering(resolve),
+          answerCallback(resolve),
         )
         connection.releaseFrame()
       })
@@ -58,7 +58,9 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
  * Returns the callback that sends the answer. It is created outside the handler so that it does not
  * keep the request and its buffer in memory, since a member may wait for minutes.
  */
-function answering(resolve: (response: SyncGroupResponse) => void): (answer: SyncAnswer) => void {
+function answerCallback(
+  resolve: (response: SyncGroupResponse) => void,
+): (answer: SyncAnswer) => void {
   return ({ error, protocolType, protocolName, assignment }) =>
     resolve({ errorCode: ERROR_CODES[error], protocolType, protocolName, assignment })
 }

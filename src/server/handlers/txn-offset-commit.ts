@@ -6,15 +6,15 @@ import {
   type TxnOffsetCommitRequest,
 } from '../../protocol/messages/txn-offset-commit-request.ts'
 import { TXN_OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/txn-offset-commit-response.ts'
-import type { OffsetToCommit } from '../groups/offsets.ts'
+import type { RequestedOffset } from '../groups/offsets.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../coordinator/append.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
-import type { TransactionalProducer, Verdict } from '../transactions/verification.ts'
-import { commitKnown } from './committed-topics.ts'
+import type { TransactionalProducer, VerificationResult } from '../transactions/verification.ts'
+import { commitValidOffsets } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 6
@@ -50,7 +50,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const verdict =
         unauthorized ??
         (yield* verify(services, { ...request, keptBytes: requestBytes }, apiVersion))
-      return yield* commitKnown(metadata, asked, function* (known) {
+      return yield* commitValidOffsets(metadata, asked, function* (known) {
         return typeof verdict === 'string'
           ? errorInVersion(verdict, apiVersion)
           : yield* commit(services, request, apiVersion, known, verdict)
@@ -77,10 +77,10 @@ function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest & TransactionalProducer,
   apiVersion: number,
-): Steps<Verdict> {
+): Steps<VerificationResult> {
   const { groupId, producerId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
-  if ((yield* topics.internalOrFailure(OFFSETS_TOPIC)) !== undefined)
+  if ((yield* topics.tryEnsureInternal(OFFSETS_TOPIC)) !== undefined)
     return 'COORDINATOR_NOT_AVAILABLE'
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
@@ -92,7 +92,7 @@ function* verify(
     !replicas.producers.admits(partition.log, producerId, true)
   )
     return 'COORDINATOR_LOAD_IN_PROGRESS'
-  const verdicts = verification.verifyPatiently(
+  const verdicts = verification.verifyWithRetries(
     request,
     [{ partition, baseSequence: -1 }],
     apiVersion >= EPOCH_BUMP_VERSION,
@@ -109,7 +109,7 @@ function* commit(
   { groups }: BrokerServices,
   request: TxnOffsetCommitRequest,
   apiVersion: number,
-  offsets: readonly OffsetToCommit[],
+  offsets: readonly RequestedOffset[],
   guard: VerificationGuard,
 ): Steps<ErrorName | readonly ErrorName[]> {
   const outcome = yield* groups.commitTransactionalOffsets({

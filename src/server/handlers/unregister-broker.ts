@@ -28,11 +28,11 @@ export function unregisterBrokerHandler({ metadata }: AdminServices): ApiHandler
     writes: true,
     handle: ({ brokerId }, { rights }) =>
       rights.may('alter', 'cluster')
-        ? answered(brokerId)
+        ? respond(brokerId)
         : { throttleTimeMs: 0, ...CLUSTER_REFUSED },
   })
 
-  function* answered(brokerId: number): Steps<UnregisterBrokerResponse> {
+  function* respond(brokerId: number): Steps<UnregisterBrokerResponse> {
     return { throttleTimeMs: 0, ...(yield* unregister(brokerId)) }
   }
 

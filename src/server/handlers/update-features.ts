@@ -14,7 +14,7 @@ import {
   type ApiError,
   attemptedInSteps,
   CLUSTER_REFUSED,
-  isRefusal,
+  isApiFailure,
 } from '../replicas/api-error.ts'
 import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -34,11 +34,11 @@ export function updateFeaturesHandler({ metadata, config }: AdminServices): ApiH
     writes: true,
     handle: (request, { apiVersion, rights }) =>
       rights.may('alter', 'cluster')
-        ? updated(request, apiVersion)
+        ? updateFeatures(request, apiVersion)
         : { throttleTimeMs: 0, ...CLUSTER_REFUSED, results: [] },
   })
 
-  function* updated(
+  function* updateFeatures(
     { featureUpdates, validateOnly }: UpdateFeaturesRequest,
     apiVersion: number,
   ): Steps<UpdateFeaturesResponse> {
@@ -57,7 +57,7 @@ export function updateFeaturesHandler({ metadata, config }: AdminServices): ApiH
     }
     const written = yield* attemptedInSteps(metadata.change(decide))
     const outcome = refusal ?? written
-    const hasResults = apiVersion <= RESULTS_VERSION && !isRefusal(outcome)
+    const hasResults = apiVersion <= RESULTS_VERSION && !isApiFailure(outcome)
     return {
       throttleTimeMs: 0,
       ...outcome,

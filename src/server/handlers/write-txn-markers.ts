@@ -51,8 +51,8 @@ export function* writeAsLeader(
   markers: readonly WritableTxnMarker[],
   { isAllowed = true, context }: { isAllowed?: boolean; context?: RequestContext } = {},
 ): Steps<WriteTxnMarkersResponse> {
-  const followed: ReplicatedAppend[] = []
-  const places: { errorCode: number }[] = []
+  const awaitingReplicas: ReplicatedAppend[] = []
+  const pendingResults: { errorCode: number }[] = []
   const write = function* (
     marker: WritableTxnMarker,
     topic: string,
@@ -70,8 +70,8 @@ export function* writeAsLeader(
     const error = typeof written === 'string' ? written : yield* awaitInSteps(written)
     const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
     if (error === 'NONE' && typeof partition !== 'string' && partition.followers !== undefined) {
-      followed.push({ partition, endOffset: partition.log.logEndOffset })
-      places.push(answer)
+      awaitingReplicas.push({ partition, endOffset: partition.log.logEndOffset })
+      pendingResults.push(answer)
     }
     return answer
   }
@@ -88,13 +88,14 @@ export function* writeAsLeader(
     }
     results.push({ producerId: marker.producerId, topics })
   }
-  if (followed.length > 0) {
+  if (awaitingReplicas.length > 0) {
     context?.schedule.releasePermit()
     const errors = yield* awaitInSteps(
-      whenReplicated(replicas, followed, REPLICATION_MS, context?.connection.signal),
+      whenReplicated(replicas, awaitingReplicas, REPLICATION_MS, context?.connection.signal),
     )
     const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
-    for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
+    for (const [i, pendingResult] of pendingResults.entries())
+      pendingResult.errorCode = codeOf(errors[i])
   }
   return { markers: results }
 }

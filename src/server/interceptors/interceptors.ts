@@ -8,14 +8,14 @@ import { readRequestStart } from '../../protocol/frame.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
-import type { Answer } from '../network/connection.ts'
+import type { RequestOutcome } from '../network/connection.ts'
 import type { RequestInterceptor } from '../network/request-dispatcher.ts'
 import type { BrokerServices } from '../services.ts'
 import type { PendingRequest } from './error-responses/failure.ts'
 import { ERROR_RESPONSES, isFailable } from './error-responses/index.ts'
 import {
   checkedIntervention,
-  type Decision,
+  type InterceptorDecision,
   type InterceptedRequest,
   type Interceptor,
 } from './intervention.ts'
@@ -49,7 +49,7 @@ export class Interceptors {
    * reason of the abort is the {@link InterceptorDecision} for them.
    */
   #released = new AbortController()
-  readonly #unanswered = new Set<Promise<Answer>>()
+  readonly #unanswered = new Set<Promise<RequestOutcome>>()
 
   /** @throws InvalidArgumentError for a name that is not an API's, or if `fn` is not a function */
   add<A extends ApiName>(api: A, fn: Interceptor<A>): Interception {
@@ -80,14 +80,14 @@ export class Interceptors {
    */
   async clear(): Promise<void> {
     this.#entries.clear()
-    this.#released.abort('pass' satisfies Decision)
+    this.#released.abort('pass' satisfies InterceptorDecision)
     this.#released = new AbortController()
     await Promise.allSettled(this.#unanswered)
   }
 
   /** Ends all delays, and closes the connections of the delayed requests. */
   stop(): void {
-    this.#released.abort('close' satisfies Decision)
+    this.#released.abort('close' satisfies InterceptorDecision)
   }
 
   /**
@@ -128,7 +128,7 @@ export class Interceptors {
    * decision.
    * @param closed aborts when the request's connection closes
    */
-  async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<Decision> {
+  async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<InterceptorDecision> {
     const { api } = request
     const released = this.#released.signal
     for (const entry of this.#entries.get(APIS[api].key) ?? []) {
@@ -138,7 +138,7 @@ export class Interceptors {
         const signal = AbortSignal.any([released, closed])
         await sleep(intervention.delayMs, { signal }).catch(() => undefined)
         if (closed.aborted) return 'close'
-        if (released.aborted) return released.reason as Decision
+        if (released.aborted) return released.reason as InterceptorDecision
         intervention = intervention.then
       }
       if (intervention !== 'pass' || released.reason === 'pass') return intervention
@@ -163,7 +163,10 @@ function unlessReleased(intervention: unknown, signal: AbortSignal): unknown {
   })
 }
 
-async function carryOut(decision: Decision, pending: PendingRequest): Promise<Answer> {
+async function carryOut(
+  decision: InterceptorDecision,
+  pending: PendingRequest,
+): Promise<RequestOutcome> {
   const { readBody, context, correlationId, handler } = pending
   if (decision === 'close') return 'close'
   if (typeof decision === 'object') {

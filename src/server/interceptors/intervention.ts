@@ -48,11 +48,11 @@ export type Interceptor<A extends ApiName = ApiName> = (
 ) => Intervention<A> | Promise<Intervention<A>>
 
 /** The fate of a request once its delays are over. */
-export type Decision = 'pass' | 'close' | 'close-after' | { readonly error: ErrorName }
+export type InterceptorDecision = 'pass' | 'close' | 'close-after' | { readonly error: ErrorName }
 
 /** An {@link Intervention} with its defaults, and with Kafka's name of its error. */
 export type CheckedIntervention =
-  | Decision
+  | InterceptorDecision
   | { readonly delayMs: number; readonly then: CheckedIntervention }
 
 const ANY: OptionType = { expected: 'anything', accepts: () => true }

@@ -8,7 +8,7 @@ import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { clearTimeout, setTimeout } from '../../base/platform/timers.ts'
 
 /** The size of the smallest pooled buffer. Smaller frames use Node's own pool. */
-const LEAST_BYTES = 4096
+const MIN_REUSED_BYTES = 4096
 /** The size of the largest pooled buffer, which is enough for a producer's default request size. */
 export const MAX_REUSED_BYTES = 1_100_000
 /** The limit on the total size of the free buffers. */
@@ -20,7 +20,7 @@ const KEPT_BYTES = 24 * 1024 * 1024
 const KEPT_MS = 10_000
 
 /** The memory that this pool has allocated, whether it is free or in use. */
-const own = new WeakSet<ArrayBufferLike>()
+const pooled = new WeakSet<ArrayBufferLike>()
 /**
  * The free memory, by size. The most recently used is taken first, because it is still in the
  * processor's cache.
@@ -34,12 +34,12 @@ let expiry: NodeJS.Timeout | undefined
  * is a part of Node's pool.
  */
 export function frameBuffer(bytes: number): Buffer {
-  if (bytes < LEAST_BYTES || bytes > MAX_REUSED_BYTES) return Buffer.allocUnsafe(bytes)
+  if (bytes < MIN_REUSED_BYTES || bytes > MAX_REUSED_BYTES) return Buffer.allocUnsafe(bytes)
   // Round the size up to one of eight classes per power of two.
   const step = 1 << (28 - Math.clz32(bytes))
   const size = Math.min(MAX_REUSED_BYTES, (bytes + step - 1) & -step)
   let memory = free.get(size)?.pop()
-  if (memory === undefined) own.add((memory = unpooledBuffer(size).buffer))
+  if (memory === undefined) pooled.add((memory = unpooledBuffer(size).buffer))
   else freeBytes -= size
   return Buffer.from(memory, 0, bytes)
 }
@@ -49,9 +49,9 @@ export function frameBuffer(bytes: number): Buffer {
  * be used afterwards, and it must be recycled at most once.
  */
 export function recycle(buffer: Buffer): void {
-  if (buffer.length < LEAST_BYTES) return
+  if (buffer.length < MIN_REUSED_BYTES) return
   const memory = buffer.buffer
-  if (!own.has(memory)) return freeBuffer(buffer)
+  if (!pooled.has(memory)) return freeBuffer(buffer)
   const size = memory.byteLength
   if (freeBytes + size > KEPT_BYTES) return freeBuffer(new Uint8Array(memory, 0))
   if (free.get(size)?.push(memory) === undefined) free.set(size, [memory])

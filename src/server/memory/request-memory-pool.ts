@@ -18,7 +18,7 @@ export interface Allocation {
  * A connection's history with one API: `new` for its first request, `slow` if a recent request held
  * its memory for a long time, and otherwise `known`.
  */
-export type Standing = 'new' | 'known' | 'slow'
+export type ConnectionStanding = 'new' | 'known' | 'slow'
 
 class Frame implements Allocation {
   readonly bytes: number
@@ -56,9 +56,9 @@ const API_RESERVE_PART = 1 / 128
  * and one for all other APIs. New connections can therefore never take all reserves. The value lies
  * above every real API key.
  */
-const FIRST_KEYS = 0x10000
+const NEW_CONNECTION_KEYS = 0x10000
 /** Slow connections share one reserve key. */
-const SLOW_KEY = FIRST_KEYS + 3
+const SLOW_KEY = NEW_CONNECTION_KEYS + 3
 
 /**
  * Limits the bytes of requests that the broker holds at once, over all connections
@@ -136,11 +136,13 @@ export class RequestMemoryPool {
     bytes: number,
     onAdmitted: () => void,
     ownKey = 0,
-    standing: Standing = 'known',
+    standing: ConnectionStanding = 'known',
   ): Allocation {
-    const apiKey = { known: ownKey, new: FIRST_KEYS + Math.min(ownKey, 2), slow: SLOW_KEY }[
-      standing
-    ]
+    const apiKey = {
+      known: ownKey,
+      new: NEW_CONNECTION_KEYS + Math.min(ownKey, 2),
+      slow: SLOW_KEY,
+    }[standing]
     const frame = new Frame(bytes, this.#release, onAdmitted)
     if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
     if (this.#take(frame) || this.#takeApiReserve(frame)) return frame
@@ -160,7 +162,7 @@ export class RequestMemoryPool {
   /** Counts bytes that are already in memory. This always succeeds, even above the limit. */
   hold(bytes: number): Allocation {
     const frame = new Frame(bytes, this.#release, () => undefined)
-    this.#admitted(frame)
+    this.#admitToShared(frame)
     return frame
   }
 
@@ -171,7 +173,7 @@ export class RequestMemoryPool {
 
   #take(frame: Frame): boolean {
     if (this.#fits(frame.bytes)) {
-      this.#admitted(frame)
+      this.#admitToShared(frame)
       return true
     }
     if (this.#reserve !== undefined) return false
@@ -211,7 +213,7 @@ export class RequestMemoryPool {
     if (frames?.delete(frame) === true && frames.size === 0) this.#waitingByApi.delete(apiKey)
   }
 
-  #admitted(frame: Frame): void {
+  #admitToShared(frame: Frame): void {
     frame.state = 'admitted'
     this.#bytes += frame.bytes
     this.#inShared += frame.bytes

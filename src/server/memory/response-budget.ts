@@ -16,7 +16,7 @@ export interface UnsentResponse {
    * The lane to pause instead, as long as all responses together stay below {@link MAX_EXCESS}
    * times the limit. See {@link laneOfGrownResponse}.
    */
-  readonly longLane?: Pick<Lane, 'pause'> | undefined
+  readonly grownLane?: Pick<Lane, 'pause'> | undefined
   /**
    * Returns the time, as `performance.now()`, since which the response has waited for its client to
    * read. Returns undefined while the response waits for the broker.
@@ -62,8 +62,8 @@ export class ResponseBudget {
 
   add(response: UnsentResponse): void {
     if (response.bytes < SMALL_BYTES) return
-    const { lane, longLane = lane } = response
-    const blamed = this.#bytes < MAX_EXCESS * this.#limitBytes ? longLane : lane
+    const { lane, grownLane = lane } = response
+    const blamed = this.#bytes < MAX_EXCESS * this.#limitBytes ? grownLane : lane
     const own = this.#lanes.get(blamed) ?? { responses: new Set(), bytes: 0 }
     this.#lanes.set(blamed, own)
     own.responses.add(response)
@@ -72,7 +72,7 @@ export class ResponseBudget {
 
   /** Stops counting a response that has been sent, or never will be. */
   remove(response: UnsentResponse): void {
-    for (const lane of [response.lane, response.longLane]) {
+    for (const lane of [response.lane, response.grownLane]) {
       const own = lane && this.#lanes.get(lane)
       if (own?.responses.delete(response) === true) this.#count(own, -this.#counted(response))
     }
@@ -121,7 +121,7 @@ export class ResponseBudget {
  * group can grow while such a request waits, so its response may be far larger than its lane
  * suggests. Pausing that lane would hold up all small groups.
  */
-export function laneOfGrown(apiKey: number, bytes: number): Lane | undefined {
+export function laneOfGrownResponse(apiKey: number, bytes: number): Lane | undefined {
   const mayGrow = apiKey === APIS.JoinGroup.key || apiKey === APIS.SyncGroup.key
   return mayGrow ? requestLane(apiKey, bytes) : undefined
 }

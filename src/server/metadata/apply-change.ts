@@ -21,7 +21,7 @@ export const RESOURCE_LAYERS = {
   'client-metrics': 'clientMetricsConfigs',
   group: 'groupConfigs',
 } as const
-const FIRST: PartitionImage = { leaderEpoch: 0, partitionEpoch: 0 }
+const NEW_PARTITION: PartitionImage = { leaderEpoch: 0, partitionEpoch: 0 }
 
 /** Returns the image of a single-node cluster without topics. */
 export function emptyImage(clusterId: string, nodeId: number): MetadataImage {
@@ -52,13 +52,13 @@ type AnyMap = ReadonlyMap<unknown, unknown>
  * Copy-on-write state for a list of changes. Each map of the image is copied at most once, and the
  * later changes of the list modify that copy in place.
  */
-export class Copies {
+export class MapCopies {
   /** The copy of each original map. Each copy also maps to itself. */
-  readonly #own = new Map<AnyMap, AnyMap>()
+  readonly #copies = new Map<AnyMap, AnyMap>()
 
   /** Returns the writable copy of a map, and makes it if necessary. */
   of<Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> {
-    return (this.#own.get(map) ?? this.#keep(map, new Map(map))) as Map<Key, Value>
+    return (this.#copies.get(map) ?? this.#keep(map, new Map(map))) as Map<Key, Value>
   }
 
   /**
@@ -67,7 +67,7 @@ export class Copies {
    */
   *prepare(image: MetadataImage, change: MetadataChange): Steps<void> {
     for (const map of mapsOf(image, change)) {
-      if (this.#own.has(map)) continue
+      if (this.#copies.has(map)) continue
       const copy = new Map<unknown, unknown>()
       yield* eachInSteps(map, ([key, value]) => copy.set(key, value))
       this.#keep(map, copy)
@@ -75,7 +75,7 @@ export class Copies {
   }
 
   #keep(map: AnyMap, copy: AnyMap): AnyMap {
-    this.#own.set(map, copy).set(copy, copy)
+    this.#copies.set(map, copy).set(copy, copy)
     return copy
   }
 }
@@ -104,13 +104,13 @@ function mapsOf(image: MetadataImage, change: MetadataChange): readonly AnyMap[]
 export function applyChange(
   image: MetadataImage,
   change: MetadataChange,
-  copies = new Copies(),
+  copies = new MapCopies(),
 ): MetadataImage {
   switch (change.kind) {
     case 'create-topic': {
       const { name, topicId, partitionCount, configs } = change
       if (image.topics.has(name)) throw new InvalidArgumentError(`there is a topic ${name} already`)
-      const partitions = Array.from({ length: partitionCount }, () => FIRST)
+      const partitions = Array.from({ length: partitionCount }, () => NEW_PARTITION)
       const made = withTopic(
         { ...image, creationRevision: {} },
         { name, topicId, partitions },
@@ -121,7 +121,10 @@ export function applyChange(
     case 'create-partitions': {
       const topic = topicOf(image, change.topicId)
       const added = Math.max(0, change.partitionCount - topic.partitions.length)
-      const partitions = [...topic.partitions, ...Array.from({ length: added }, () => FIRST)]
+      const partitions = [
+        ...topic.partitions,
+        ...Array.from({ length: added }, () => NEW_PARTITION),
+      ]
       return withTopic(image, { ...topic, partitions }, copies)
     }
     case 'begin-epoch': {
@@ -146,12 +149,12 @@ export function applyChange(
       const { type, name } = change.resource
       if (type === 'broker') {
         const layer = name === '' ? 'clusterConfigs' : 'nodeConfigs'
-        const next = { ...image, [layer]: changed(image[layer], change.values) }
+        const next = { ...image, [layer]: withChanges(image[layer], change.values) }
         return { ...next, brokerConfigs: new Map([...next.clusterConfigs, ...next.nodeConfigs]) }
       }
       const layer = RESOURCE_LAYERS[type]
       const own = image[layer].get(name) ?? new Map<string, string>()
-      const values = changed(own, change.values)
+      const values = withChanges(own, change.values)
       const configs = copies.of(image[layer])
       if (values.size === 0 && type !== 'topic') configs.delete(name)
       else configs.set(name, values)
@@ -196,10 +199,13 @@ function withClientQuotas(
   image: MetadataImage,
   entity: QuotaEntity,
   changes: ReadonlyMap<string, number | undefined>,
-  copies: Copies,
+  copies: MapCopies,
 ): MetadataImage {
   const key = quotaKey(entity)
-  const values = changed(image.clientQuotas.get(key)?.values ?? new Map<string, number>(), changes)
+  const values = withChanges(
+    image.clientQuotas.get(key)?.values ?? new Map<string, number>(),
+    changes,
+  )
   const clientQuotas = copies.of(image.clientQuotas)
   if (values.size === 0) clientQuotas.delete(key)
   else clientQuotas.set(key, { entity, values })
@@ -209,7 +215,7 @@ function withClientQuotas(
 export function withTopic(
   image: MetadataImage,
   topic: TopicImage,
-  copies = new Copies(),
+  copies = new MapCopies(),
 ): MetadataImage {
   return {
     ...image,
@@ -223,7 +229,7 @@ function withTopicConfigs(
   image: MetadataImage,
   name: string,
   values: ConfigValues,
-  copies: Copies,
+  copies: MapCopies,
 ): MetadataImage {
   return { ...image, topicConfigs: copies.of(image.topicConfigs).set(name, values) }
 }
@@ -239,7 +245,7 @@ function without<V>(map: Map<string, V>, key: string): Map<string, V> {
   return map
 }
 
-function changed<V>(
+function withChanges<V>(
   values: ReadonlyMap<string, V>,
   changes: ReadonlyMap<string, V | undefined>,
 ): ReadonlyMap<string, V> {

@@ -115,7 +115,7 @@ export function topicRecords(
   ]
 }
 
-const NOBODY: readonly number[] = []
+const NO_REPLICAS: readonly number[] = []
 
 function partitionRecord(
   topicId: string,
@@ -131,8 +131,8 @@ function partitionRecord(
       topicId,
       replicas,
       isr: replicas,
-      removingReplicas: NOBODY,
-      addingReplicas: NOBODY,
+      removingReplicas: NO_REPLICAS,
+      addingReplicas: NO_REPLICAS,
       leader: nodeId,
       leaderRecoveryState: 0,
       leaderEpoch,

@@ -31,7 +31,10 @@ export function quotaEntityHash(entity: QuotaEntity): number {
  * sizes its map for the quotas that existed before.
  * @param count the number of all quotas, of which these are a subset
  */
-export function* listedQuotas(quotas: readonly ClientQuota[], count: number): Steps<ClientQuota[]> {
+export function* quotasInKafkaOrder(
+  quotas: readonly ClientQuota[],
+  count: number,
+): Steps<ClientQuota[]> {
   const hashes = yield* mapInSteps(quotas, ({ entity }) => quotaEntityHash(entity))
   const places = sizedHashMapOrder(
     hashes.map((_, i) => i),
@@ -45,7 +48,7 @@ export function* listedQuotas(quotas: readonly ClientQuota[], count: number): St
  * Orders one quota's entity types and values as Kafka's hash maps list them. Kafka:
  * image/ClientQuotaDelta.java
  */
-export function listedQuota({ entity, values }: ClientQuota): ClientQuota {
+export function quotaInKafkaOrder({ entity, values }: ClientQuota): ClientQuota {
   return {
     entity: new Map(sizedHashMapOrder([...entity], hashOfKey)),
     // Kafka passes the values through a map of changes first, whose order decides between two keys

@@ -9,11 +9,11 @@ import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 
 /** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */
-const USUAL_COUNT = 50
+const DEFAULT_COUNT = 50
 /** The highest partition count that is tried. */
 const MAX_COUNT = 10_000
 /** The number of keys that are sampled from each partition. */
-const KEYS = 100
+const SAMPLED_KEYS = 100
 
 /**
  * Infers the partition count of a topic of which the log directory may hold only some partitions,
@@ -24,7 +24,7 @@ const KEYS = 100
  * where it was found. For other topics, or if no key is found or no count fits, it is the highest
  * partition plus one.
  */
-export function partitionCountOf(topic: string, logs: Pick<LogManager, 'logs'>): number {
+export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'>): number {
   const own = [...logs.logs.values()].filter((each) => each.topic === topic)
   const known = Math.max(-1, ...own.map(({ partition }) => partition)) + 1
   if (topic !== OFFSETS_TOPIC && topic !== TRANSACTIONS_TOPIC) return known
@@ -35,7 +35,7 @@ export function partitionCountOf(topic: string, logs: Pick<LogManager, 'logs'>):
   const fits = (count: number): boolean =>
     count >= known &&
     places.every(({ key, partition }) => coordinatorPartition(key, count) === partition)
-  const likely = own.length === known ? [known, USUAL_COUNT] : [USUAL_COUNT]
+  const likely = own.length === known ? [known, DEFAULT_COUNT] : [DEFAULT_COUNT]
   const found = likely.find(fits)
   if (found !== undefined) return found
   for (let count = known; count <= MAX_COUNT; count++) if (fits(count)) return count
@@ -52,7 +52,7 @@ function keysOf({ topic, log }: ManagedLog): readonly string[] {
         const name = key === null ? undefined : nameIn(topic, key)
         if (name !== undefined) keys.add(name)
       }
-      if (keys.size >= KEYS) break
+      if (keys.size >= SAMPLED_KEYS) break
     }
   } catch (error) {
     if (!isDataError(error)) throw error

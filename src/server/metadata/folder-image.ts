@@ -10,20 +10,20 @@ import { randomUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   type BrokerLogs,
   corruptionOf,
-  damageOf,
+  readFailureOf,
   diskFileSystem,
   type FileSystem,
   isValidTopicName,
   type Log,
   type LogManager,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
-  partitionFolderName,
+  partitionDirName,
   readPartitionMetadata,
   writePartitionMetadata,
 } from '../../storage/index.ts'
-import { Copies, emptyImage, withTopic } from './apply-change.ts'
-import { partitionCountOf } from './coordinator-topics.ts'
+import { MapCopies, emptyImage, withTopic } from './apply-change.ts'
+import { inferPartitionCount } from './coordinator-topics.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
@@ -37,7 +37,7 @@ import { MAX_PARTITION } from '../../internal-topics/placement/taken-in.ts'
 const PRODUCER_ID_BLOCK = 1000n
 
 /** A topic as its partition directories describe it. */
-export interface FolderTopic {
+export interface DerivedTopic {
   readonly name: string
   readonly topicId: string
   /**
@@ -63,8 +63,8 @@ export function carefulConfig(compaction: Compaction | undefined): ConfigValues 
 }
 
 /** The metadata that can be derived from the partition directories of a log directory. */
-export interface FolderTopics {
-  readonly topics: readonly FolderTopic[]
+export interface DerivedTopics {
+  readonly topics: readonly DerivedTopic[]
   /** The start of the first block of producer ids above every id in the logs. */
   readonly nextProducerId: bigint
 }
@@ -74,9 +74,9 @@ export interface FolderTopics {
  * Where directories contradict each other, the first one wins, so that the broker serves as much as
  * it can.
  */
-export function imageOfFolders(logs: BrokerLogs, fs: FileSystem): MetadataImage {
+export function imageOfPartitionDirs(logs: BrokerLogs, fs: FileSystem): MetadataImage {
   let image = emptyImage(randomUuid(), 1)
-  const copies = new Copies()
+  const copies = new MapCopies()
   for (const { name, topicId, leaderEpochs } of topicsIn(fs, logs, 'first').values()) {
     const partitions = leaderEpochs.map((epoch) => ({
       leaderEpoch: Math.max(epoch, 0),
@@ -94,8 +94,11 @@ export function imageOfFolders(logs: BrokerLogs, fs: FileSystem): MetadataImage 
  * not the topic's.
  * @throws InvalidArgumentError for directories that contradict each other
  */
-export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
-  const topics: FolderTopic[] = []
+export function adoptPartitionDirs(
+  logs: LogManager,
+  fs: FileSystem = diskFileSystem,
+): DerivedTopics {
+  const topics: DerivedTopic[] = []
   const cleaned = cleanedTopics(fs, logs.root)
   for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(
     fs,
@@ -128,30 +131,30 @@ interface FoundTopic {
  * @throws CorruptCheckpointError for two topics with one id, and InvalidArgumentError as
  * {@link adoptPartitionDirs} does
  */
-export function ensureAdoptable(fs: FileSystem, root: string): void {
-  if (fs.stat(root)?.isDirectory !== true) return
-  const topics = new FoundTopics(root)
+export function ensureAdoptable(fs: FileSystem, logDir: string): void {
+  if (fs.stat(logDir)?.isDirectory !== true) return
+  const topics = new FoundTopics(logDir)
   /** One directory of each topic, for the error message. */
-  const folders = new Map<string, string>()
-  for (const folder of fs.list(root)) {
-    const parsed = parsePartitionFolder(folder)
+  const dirByTopic = new Map<string, string>()
+  for (const dirName of fs.list(logDir)) {
+    const parsed = parsePartitionDir(dirName)
     if (parsed === undefined || parsed.suffix !== undefined) continue
-    if (fs.stat(join(root, folder))?.isDirectory !== true) continue
+    if (fs.stat(join(logDir, dirName))?.isDirectory !== true) continue
     const { topic, partition } = parsed
     if (topic === METADATA_TOPIC) continue
-    if (!folders.has(topic)) folders.set(topic, join(root, folder))
-    topics.add(topic, partition, topicIdOf(fs, join(root, folder)), undefined)
+    if (!dirByTopic.has(topic)) dirByTopic.set(topic, join(logDir, dirName))
+    topics.add(topic, partition, topicIdOf(fs, join(logDir, dirName)), undefined)
   }
   const names = new Map<string, string>()
   for (const { name, topicId, leaderEpochs } of topics.byName.values()) {
-    ensureTopicName(root, name, leaderEpochs.length)
+    ensureTopicName(logDir, name, leaderEpochs.length)
     if (topicId === undefined) continue
     const other = names.get(topicId)
     if (other !== undefined) {
       throw new CorruptCheckpointError(
-        `the topics ${other} and ${name} have the same id ${topicId}: ${folders.get(other)} and ${folders.get(name)}`,
+        `the topics ${other} and ${name} have the same id ${topicId}: ${dirByTopic.get(other)} and ${dirByTopic.get(name)}`,
         {
-          file: root,
+          file: logDir,
           hint: `if one is a copy, remove ${PARTITION_METADATA_NAME} from its directories: it then gets a new id`,
         },
       )
@@ -160,10 +163,10 @@ export function ensureAdoptable(fs: FileSystem, root: string): void {
   }
 }
 
-function ensureTopicName(root: string, name: string, partitions: number): void {
+function ensureTopicName(logDir: string, name: string, partitions: number): void {
   if (isValidTopicName(name)) return
   throw new InvalidArgumentError(`${JSON.stringify(name)} is not a valid topic name`, {
-    file: join(root, `${name}-${partitions - 1}`),
+    file: join(logDir, `${name}-${partitions - 1}`),
     hint: 'move the directory out of the log directory',
   })
 }
@@ -183,18 +186,18 @@ function topicIdOf(fs: FileSystem, dir: string): string | undefined {
 /** Collects partition directories by topic. */
 class FoundTopics {
   readonly byName = new Map<string, FoundTopic>()
-  readonly #root: string
+  readonly #logDir: string
   /** Whether the first of two contradictory directories wins, or the second causes an error. */
   readonly #contradictions: 'first' | 'refused'
 
-  constructor(root: string, contradictions: 'first' | 'refused' = 'refused') {
-    this.#root = root
+  constructor(logDir: string, contradictions: 'first' | 'refused' = 'refused') {
+    this.#logDir = logDir
     this.#contradictions = contradictions
   }
 
   /** @throws InvalidArgumentError for a directory whose id is not that of the topic's other directories */
   add(name: string, partition: number, topicId: string | undefined, log: Log | undefined): void {
-    const dir = join(this.#root, partitionFolderName(name, partition))
+    const dir = join(this.#logDir, partitionDirName(name, partition))
     if (partition > MAX_PARTITION) {
       if (this.#contradictions === 'first') return
       throw new InvalidArgumentError(
@@ -229,12 +232,12 @@ function topicsIn(
   for (const { topic, partition, dir } of logs.offline.values()) {
     const path = join(dir, PARTITION_METADATA_NAME)
     const isLeftOut =
-      contradictions === 'first' && damageOf(fs, path, readPartitionMetadata) !== undefined
+      contradictions === 'first' && readFailureOf(fs, path, readPartitionMetadata) !== undefined
     const topicId = isLeftOut ? undefined : topicIdOf(fs, dir)
     found.add(topic, partition, topicId, undefined)
   }
   for (const { name, leaderEpochs } of found.byName.values()) {
-    const count = partitionCountOf(name, logs)
+    const count = inferPartitionCount(name, logs)
     while (leaderEpochs.length < count) leaderEpochs.push(-1)
   }
   return found.byName

@@ -19,7 +19,7 @@ import {
   writeMetaProperties,
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
-import { applyChange, Copies, emptyImage } from './apply-change.ts'
+import { applyChange, MapCopies, emptyImage } from './apply-change.ts'
 import { writeBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
 import {
   configRecords,
@@ -29,7 +29,7 @@ import {
   topicRecords,
   type OwnNode,
 } from './change-records.ts'
-import type { FolderTopics } from './folder-image.ts'
+import type { DerivedTopics } from './folder-image.ts'
 import { leaderChangeBatch, metadataBatch } from '../../internal-topics/metadata/kraft-control.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
@@ -42,7 +42,7 @@ import {
 import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import { elections, lateResignations, shutdownResignations } from './leadership.ts'
 import { nextEpoch, openMetadataLog } from './open-log.ts'
-import { BOOTSTRAP_TRANSACTION, RECORDS_PER_STEP, writeOf } from './write.ts'
+import { BOOTSTRAP_TRANSACTION, METADATA_RECORDS_PER_STEP, buildMetadataWrite } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
 import { QUORUM_STATE_NAME, writeQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
@@ -73,7 +73,7 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
    * Returns the topics with which a new metadata log begins. It is called only for a directory that
    * has no metadata yet.
    */
-  readonly folders?: (() => FolderTopics) | undefined
+  readonly deriveTopics?: (() => DerivedTopics) | undefined
   /** The broker's `min.insync.replicas`, which a new metadata log stores for the cluster. */
   readonly minInsyncReplicas?: string | undefined
   /**
@@ -93,7 +93,7 @@ const OWN_TRANSACTION = 'kafkats'
  * How a write is synced: `at once` blocks the calling thread, and `aside` syncs in a background
  * thread while the caller's generator yields.
  */
-type Syncs = 'at once' | 'aside'
+type SyncMode = 'at once' | 'aside'
 
 /**
  * Keeps the metadata of a single-node cluster in a KRaft metadata log. A Kafka with the same node
@@ -121,9 +121,9 @@ export class KraftMetadataStore implements FallibleStore {
    */
   #lastOffset: bigint | undefined
   /** The segment and the byte position of a batch whose sync failed, until the batch is cut off. */
-  #refused: { readonly path: string; readonly size: number } | undefined
+  #failedBatch: { readonly path: string; readonly size: number } | undefined
   /** The size of the last batch whose sync failed. */
-  #refusedBytes = 0
+  #failedBatchBytes = 0
   /**
    * The number of changes whose write is in progress or has failed. The log may have their records,
    * but the image does not reflect them.
@@ -152,8 +152,8 @@ export class KraftMetadataStore implements FallibleStore {
    * topics that {@link KraftMetadataStoreOptions.deriveTopics} returns.
    * @throws KafkatsError as {@link planMetadata}, before anything is changed
    */
-  static open(root: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
-    return runToCompletion(KraftMetadataStore.openInSteps(root, options))
+  static open(logDir: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
+    return runToCompletion(KraftMetadataStore.openInSteps(logDir, options))
   }
 
   /**
@@ -161,24 +161,24 @@ export class KraftMetadataStore implements FallibleStore {
    * completion.
    */
   static *openInSteps(
-    root: string,
+    logDir: string,
     options: KraftMetadataStoreOptions = {},
   ): Steps<KraftMetadataStore> {
     const fs = options.fs ?? diskFileSystem
-    const known = options.known ?? { log: yield* readMetadataLogInSteps(fs, root) }
+    const known = options.known ?? { log: yield* readMetadataLogInSteps(fs, logDir) }
     const now = options.now ?? (() => BigInt(wallClockMs()))
-    const { found, identity, writesIdentity, bootstrap, level } = planMetadata(root, {
+    const { found, identity, writesIdentity, bootstrap, level } = planMetadata(logDir, {
       ...options,
       known,
     })
     const state = found?.state ?? new MetadataState()
     // The files are written in the order of `kafka-storage format`, because a directory with
     // `meta.properties` counts as formatted.
-    if (bootstrap !== undefined) writeBootstrap(fs, root, bootstrap, now())
+    if (bootstrap !== undefined) writeBootstrap(fs, logDir, bootstrap, now())
     if (writesIdentity) {
-      writeMetaProperties(fs, join(root, META_PROPERTIES_NAME), identity, Number(now()))
+      writeMetaProperties(fs, join(logDir, META_PROPERTIES_NAME), identity, Number(now()))
     }
-    const log = yield* openMetadataLog(fs, root, found, options)
+    const log = yield* openMetadataLog(fs, logDir, found, options)
     try {
       const epoch = nextEpoch(found)
       const { nodeId } = identity
@@ -194,7 +194,7 @@ export class KraftMetadataStore implements FallibleStore {
       store.#beginEpoch()
       if (found?.hasOpenTransaction === true) store.#abortTransaction()
       if (bootstrap !== undefined) {
-        const { topics = [], nextProducerId = 0n } = options.folders?.() ?? {}
+        const { topics = [], nextProducerId = 0n } = options.deriveTopics?.() ?? {}
         const records: MetadataRecord[] = bootstrap.hasElr
           ? minIsrRecords(options.minInsyncReplicas)
           : []
@@ -208,12 +208,13 @@ export class KraftMetadataStore implements FallibleStore {
           BOOTSTRAP_TRANSACTION,
         )
       }
-      const former = options.keepsListeners === true ? state.brokers.get(nodeId) : undefined
-      yield* store.#lead(state, former?.endPoints ?? [])
+      const previousRegistration =
+        options.keepsListeners === true ? state.brokers.get(nodeId) : undefined
+      yield* store.#registerAndLead(state, previousRegistration?.endPoints ?? [])
       if (found === undefined || bootstrap !== undefined) store.#readBack()
       else {
         if (options.isTrial !== true) yield* replayAppended(fs, found)
-        store.#take(found)
+        store.#setImageFrom(found)
       }
       return store
     } catch (error) {
@@ -267,9 +268,9 @@ export class KraftMetadataStore implements FallibleStore {
     return this.#apply(changes, 'aside')
   }
 
-  *#apply(changes: readonly MetadataChange[], syncs: Syncs): Steps<void> {
+  *#apply(changes: readonly MetadataChange[], syncMode: SyncMode): Steps<void> {
     let next = this.#image
-    const copies = new Copies()
+    const copies = new MapCopies()
     const records: MetadataRecord[] = []
     for (const change of changes) {
       for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
@@ -279,16 +280,19 @@ export class KraftMetadataStore implements FallibleStore {
     }
     if (records.length === 0) return
     const values: Buffer[] = []
-    for (let from = 0; from < records.length; from += RECORDS_PER_STEP) {
+    for (let from = 0; from < records.length; from += METADATA_RECORDS_PER_STEP) {
       values.push(
-        ...encodeOwnRecords(records.slice(from, from + RECORDS_PER_STEP), this.#node.level),
+        ...encodeOwnRecords(
+          records.slice(from, from + METADATA_RECORDS_PER_STEP),
+          this.#node.level,
+        ),
       )
       yield
     }
     this.#lastOffset = this.lastOffset
     this.#unfinishedChanges++
     try {
-      yield* this.#writeInSteps(values, OWN_TRANSACTION, syncs)
+      yield* this.#writeInSteps(values, OWN_TRANSACTION, syncMode)
       this.#unfinishedChanges--
     } finally {
       this.#lastOffset = undefined
@@ -306,7 +310,7 @@ export class KraftMetadataStore implements FallibleStore {
     if (this.#isClosed) return
     this.#isClosed = true
     try {
-      this.cutRefused()
+      this.cutFailedBatch()
       this.#endWrite()
       this.#shutDown()
       this.#log.close()
@@ -317,17 +321,21 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   get displaced(): DisplacedSegments | undefined {
-    return DisplacedSegments.of(this.#fs, this.#log, this.#refusedBytes)
+    return DisplacedSegments.of(this.#fs, this.#log, this.#failedBatchBytes)
   }
 
-  cutRefused(): void {
-    const refused = this.#refused
+  cutFailedBatch(): void {
+    const failedBatch = this.#failedBatch
     // A segment that is missing or too short is still being copied back into the directory, so it
     // cannot be cut yet.
-    if (refused === undefined || (this.#fs.stat(refused.path)?.size ?? -1) < refused.size) return
-    closeAfter(this.#fs.open(refused.path, 'read-write'), (file) => {
-      file.truncate(refused.size)
-      this.#refused = undefined
+    if (
+      failedBatch === undefined ||
+      (this.#fs.stat(failedBatch.path)?.size ?? -1) < failedBatch.size
+    )
+      return
+    closeAfter(this.#fs.open(failedBatch.path, 'read-write'), (file) => {
+      file.truncate(failedBatch.size)
+      this.#failedBatch = undefined
     })
   }
 
@@ -338,7 +346,7 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   #beginEpoch(): void {
-    this.#appendBatch(leaderChangeBatch(this.#place(), this.#node.nodeId))
+    this.#appendBatch(leaderChangeBatch(this.#nextBatchHeader(), this.#node.nodeId))
   }
 
   #abortTransaction(): void {
@@ -353,7 +361,10 @@ export class KraftMetadataStore implements FallibleStore {
    * Registers the node, and makes it the leader of every partition of `state` in a new epoch. A new
    * registration is fenced, so the node first resigns from the partitions that it still leads.
    */
-  *#lead(state: MetadataState, endPoints: RegisterBrokerRecord['endPoints']): Steps<void> {
+  *#registerAndLead(
+    state: MetadataState,
+    endPoints: RegisterBrokerRecord['endPoints'],
+  ): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
     const brokerEpoch = this.#log.logEndOffset
     this.#node = { ...this.#node, brokerEpoch }
@@ -417,13 +428,13 @@ export class KraftMetadataStore implements FallibleStore {
    * will see.
    */
   #readBack(): void {
-    const root = dirname(this.#log.dir)
-    const written = readMetadataLog(this.#fs, root)
-    if (written === undefined) throw new Error(`the metadata log in ${root} is gone`)
-    this.#take(written)
+    const logDir = dirname(this.#log.dir)
+    const written = readMetadataLog(this.#fs, logDir)
+    if (written === undefined) throw new Error(`the metadata log in ${logDir} is gone`)
+    this.#setImageFrom(written)
   }
 
-  #take(log: MetadataLog): void {
+  #setImageFrom(log: MetadataLog): void {
     const { clusterId, nodeId } = this.#image
     this.#image = imageOfLog(log, clusterId, nodeId)
   }
@@ -440,7 +451,7 @@ export class KraftMetadataStore implements FallibleStore {
   *#writeEach(...parts: readonly Iterable<Buffer>[]): Steps<void> {
     const values: Buffer[] = []
     for (const part of parts) {
-      for (const value of part) if (values.push(value) % RECORDS_PER_STEP === 0) yield
+      for (const value of part) if (values.push(value) % METADATA_RECORDS_PER_STEP === 0) yield
     }
     yield* this.#writeInSteps(values, undefined, 'at once')
   }
@@ -448,10 +459,10 @@ export class KraftMetadataStore implements FallibleStore {
   *#writeInSteps(
     values: readonly Buffer[],
     transaction: string | undefined,
-    syncs: Syncs,
+    syncMode: SyncMode,
   ): Steps<void> {
     const options = { transaction, level: this.#node.level, epoch: this.#epoch }
-    const { batches, isTransaction } = yield* writeOf(values, {
+    const { batches, isTransaction } = yield* buildMetadataWrite(values, {
       ...options,
       timestamp: this.#now(),
     })
@@ -461,7 +472,7 @@ export class KraftMetadataStore implements FallibleStore {
         batch.writeBigInt64BE(log.logEndOffset, OFFSET_POSITION)
         this.#appendInPlace(batch)
         this.#lastBatch = { isInTransaction: isTransaction && i < batches.length - 1 }
-        yield* this.#sync(batch, syncs)
+        yield* this.#sync(batch, syncMode)
       }
       this.#lastBatch = undefined
     } catch (error) {
@@ -478,17 +489,17 @@ export class KraftMetadataStore implements FallibleStore {
    * Makes the last batch durable, or else cuts it off. After a failed sync the batch can still be
    * read, but may never reach the disk.
    */
-  *#sync(batch: Buffer, syncs: Syncs): Steps<void> {
+  *#sync(batch: Buffer, syncMode: SyncMode): Steps<void> {
     const { logPath, size } = this.#log.segments.at(-1) ?? assert.fail('a log has a segment')
     try {
-      if (syncs === 'aside') yield* this.#log.flushInSteps()
+      if (syncMode === 'aside') yield* this.#log.flushInSteps()
       else this.#log.flush()
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
-      this.#refused = { path: logPath, size: size - batch.length }
-      this.#refusedBytes = batch.length
+      this.#failedBatch = { path: logPath, size: size - batch.length }
+      this.#failedBatchBytes = batch.length
       try {
-        this.cutRefused()
+        this.cutFailedBatch()
       } catch (second) {
         // The caller reports the first failure.
         if (!(second instanceof StorageIoError)) throw second
@@ -521,7 +532,7 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   #append(values: readonly Buffer[]): void {
-    this.#appendBatch(metadataBatch(this.#place(), values))
+    this.#appendBatch(metadataBatch(this.#nextBatchHeader(), values))
   }
 
   /**
@@ -533,7 +544,7 @@ export class KraftMetadataStore implements FallibleStore {
     runToCompletion(this.#sync(batch, 'at once'))
   }
 
-  #place(): { baseOffset: bigint; epoch: number; timestamp: bigint } {
+  #nextBatchHeader(): { baseOffset: bigint; epoch: number; timestamp: bigint } {
     return { baseOffset: this.#log.logEndOffset, epoch: this.#epoch, timestamp: this.#now() }
   }
 }

@@ -27,11 +27,11 @@ const TOPIC_ID_POSITION = PARTITION_ID_POSITION + 4
 export function* shutdownResignations(image: MetadataImage): Generator<Buffer, void, void> {
   const { nodeId, features } = image
   // The records differ only in their ids, and copying takes a fraction of the time of encoding.
-  const model = encoded(resignation(ZERO_UUID, 0, nodeId, features), metadataLevel(features))
+  const template = encoded(resignation(ZERO_UUID, 0, nodeId, features), metadataLevel(features))
   for (const { topicId, partitions } of image.topics.values()) {
-    model.write(topicId, TOPIC_ID_POSITION, UUID_BYTES, 'base64url')
+    template.write(topicId, TOPIC_ID_POSITION, UUID_BYTES, 'base64url')
     for (let partitionId = 0; partitionId < partitions.length; partitionId++) {
-      const bytes = Buffer.from(model)
+      const bytes = Buffer.from(template)
       bytes.writeInt32BE(partitionId, PARTITION_ID_POSITION)
       yield bytes
     }

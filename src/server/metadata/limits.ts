@@ -6,7 +6,7 @@ import {
   quotaKey,
 } from '../../internal-topics/metadata/image.ts'
 import { PolicyViolationError } from '../../base/errors.ts'
-import { isServed } from '../config/broker-config.ts'
+import { isSupportedSetting } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { RESOURCE_LAYERS } from './apply-change.ts'
 
@@ -51,20 +51,23 @@ const HEAP_BYTES_PER_PARTITION = 40_000
  * limits. Existing entries can always be changed or removed.
  * @throws PolicyViolationError
  */
-export function checkLimits(image: MetadataImage, changes: readonly MetadataChange[]): void {
+export function checkMetadataLimits(
+  image: MetadataImage,
+  changes: readonly MetadataChange[],
+): void {
   const added = new Map<string, number>()
   const add = (
     what: string,
     all: ReadonlyMap<string, unknown>,
     name: string,
-    most = MAX_ENTRIES,
+    limit = MAX_ENTRIES,
   ): void => {
     if (all.has(name)) return
     checkLength('name', name)
     const count = (added.get(what) ?? 0) + 1
     added.set(what, count)
-    if (all.size + count > most)
-      throw new PolicyViolationError(`the broker keeps at most ${most} ${what}; delete some first`)
+    if (all.size + count > limit)
+      throw new PolicyViolationError(`the broker keeps at most ${limit} ${what}; delete some first`)
   }
   for (const change of changes) {
     if (change.kind === 'create-topic') checkIndexInterval(change.configs)
@@ -85,7 +88,7 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
         add('subscriptions to metrics', image.clientMetricsConfigs, name, MAX_SUBSCRIPTIONS)
     }
   }
-  checkValues(image, changes)
+  checkLongValues(image, changes)
   checkGroupSettings(image, changes)
 }
 
@@ -123,7 +126,8 @@ function checkBrokerValues(
   for (const [name, value = ''] of changes) {
     // A supported broker config may not be long, because DescribeConfigs repeats its value for each
     // topic.
-    if (!isServed(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name)) continue
+    if (!isSupportedSetting(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name))
+      continue
     throw new PolicyViolationError(
       `the value of ${name} has more than ${LONG_VALUE_CHARS} characters`,
     )
@@ -146,7 +150,7 @@ function checkBrokerValues(
  * Enforces {@link MAX_VALUE_CHARS}. All configs are summed only if the changes add to the long
  * values, which is rare.
  */
-function checkValues(image: MetadataImage, changes: readonly MetadataChange[]): void {
+function checkLongValues(image: MetadataImage, changes: readonly MetadataChange[]): void {
   let chars = 0
   for (const change of changes) {
     if (change.kind === 'create-topic') chars += longChars(change.configs)
@@ -185,11 +189,11 @@ function checkPartitions(
   image: MetadataImage,
   wanted: { readonly topicId: string; readonly partitionCount: number },
 ): void {
-  const most = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_PARTITION)
+  const limit = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_PARTITION)
   let count = wanted.partitionCount - (image.topicsById.get(wanted.topicId)?.partitions.length ?? 0)
   for (const { partitions } of image.topics.values()) count += partitions.length
-  if (count <= most) return
+  if (count <= limit) return
   throw new PolicyViolationError(
-    `the broker has memory for ${most} partitions, not for ${count}; delete topics, or start it with a larger --max-old-space-size in NODE_OPTIONS`,
+    `the broker has memory for ${limit} partitions, not for ${count}; delete topics, or start it with a larger --max-old-space-size in NODE_OPTIONS`,
   )
 }

@@ -1,4 +1,4 @@
-import { applyChange, Copies } from './apply-change.ts'
+import { applyChange, MapCopies } from './apply-change.ts'
 import type {
   MetadataChange,
   MetadataImage,
@@ -22,7 +22,7 @@ export class MemoryMetadataStore implements MetadataStore {
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {
-    const copies = new Copies()
+    const copies = new MapCopies()
     for (const change of changes) this.#image = applyChange(this.#image, change, copies)
     return this.#image
   }

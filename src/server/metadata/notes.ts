@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import {
   type BrokerLogs,
   readSideFiles,
-  damagedRootFiles,
-  damageOf,
+  damagedLogDirFiles,
+  readFailureOf,
   type FileSystem,
   META_PROPERTIES_NAME,
   readMetaProperties,
@@ -30,7 +30,7 @@ export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readon
  */
 export function metadataNotes(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   found: FoundMetadata | undefined,
   hasAuthorizer = false,
 ): readonly string[] {
@@ -44,8 +44,8 @@ export function metadataNotes(
       ...(entries === 0 || hasAuthorizer ? [] : [open]),
     ]
   }
-  const path = join(root, META_PROPERTIES_NAME)
-  const isUnknown = !fs.exists(path) || damageOf(fs, path, readMetaProperties) !== undefined
+  const path = join(logDir, META_PROPERTIES_NAME)
+  const isUnknown = !fs.exists(path) || readFailureOf(fs, path, readMetaProperties) !== undefined
   if (isUnknown || readMetaProperties(fs, path).version > 0) return []
   return [
     'the directory belongs to a Kafka whose metadata was in ZooKeeper, so configs, users, quotas and ACLs are unknown and defaults are used',
@@ -55,7 +55,7 @@ export function metadataNotes(
 /** Returns a note for each side file that a read-only broker cannot read and therefore ignores. */
 export function sideFileNotes(fs: FileSystem, logs: BrokerLogs): readonly string[] {
   const damaged = [
-    ...logs.directories.flatMap(({ path }) => damagedRootFiles(fs, path)),
+    ...logs.directories.flatMap(({ path }) => damagedLogDirFiles(fs, path)),
     ...[...logs.logs.values()].flatMap(({ log }) => readSideFiles(fs, log.dir).damaged),
   ]
   return damaged.map(({ file, reason }) => `${file} cannot be read and is left out: ${reason}`)

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   METADATA_TOPIC_ID,
   type MetadataLog,
 } from '../../internal-topics/metadata/log.ts'
@@ -35,11 +35,11 @@ export function nextEpoch(found: MetadataLog | undefined): number {
  */
 export function* openMetadataLog(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   found: MetadataLog | undefined,
   options: Pick<LogOptions, 'lock' | 'now'> & { readonly permit?: Permit | undefined } = {},
 ): Steps<Log> {
-  const dir = join(root, METADATA_FOLDER)
+  const dir = join(logDir, METADATA_DIR_NAME)
   const opening = {
     // The pool frees the blocks of a large deleted segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
@@ -62,7 +62,7 @@ export function* openMetadataLog(
   try {
     // The names of a new log and its directory must be as durable as the entry for it in `quorum-state`.
     fs.syncDirectory(dir)
-    fs.syncDirectory(root)
+    fs.syncDirectory(logDir)
     const end = found?.endOffset ?? 0n
     if (found?.snapshotOffset !== undefined && log.logEndOffset < found.snapshotOffset) {
       log.truncateFullyAndStartAt(found.snapshotOffset)

@@ -4,7 +4,7 @@
  * server/metadata/kraft-metadata-store.ts carries the plan out.
  */
 import { join } from 'node:path'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import {
   CorruptCheckpointError,
@@ -41,7 +41,7 @@ const UNNAMED_LEVEL = 1
 const REBUILD = advice`${kafkats('reindex')} writes it again from the metadata log`
 
 /** The ids in a log directory's `meta.properties`. */
-export interface Identity {
+export interface LogDirIdentity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
@@ -51,7 +51,7 @@ export interface Identity {
 export interface MetadataPlan {
   /** The existing metadata log, or undefined if there is none. */
   readonly found: MetadataLog | undefined
-  readonly identity: Identity
+  readonly identity: LogDirIdentity
   /** Whether `meta.properties` must be written, because it is missing or lacks the directory id. */
   readonly writesIdentity: boolean
   /**
@@ -83,25 +83,25 @@ export interface MetadataPlanOptions {
  * @throws KafkatsError for metadata that is damaged, or that belongs to a newer Kafka, to a cluster
  * with ZooKeeper or to several nodes
  */
-export function planMetadata(root: string, options: MetadataPlanOptions = {}): MetadataPlan {
+export function planMetadata(logDir: string, options: MetadataPlanOptions = {}): MetadataPlan {
   const fs = options.fs ?? diskFileSystem
-  const found = options.known === undefined ? readMetadataLog(fs, root) : options.known.log
-  const { identity, writesIdentity } = identityOf(fs, root, found, options)
+  const found = options.known === undefined ? readMetadataLog(fs, logDir) : options.known.log
+  const { identity, writesIdentity } = identityOf(fs, logDir, found, options)
   if (found !== undefined) ensureSingleNode(found, identity.nodeId)
   const reached = found === undefined ? undefined : levelOf(found)
-  const bootstrap = reached === undefined ? bootstrapFor(fs, root, found, options) : undefined
+  const bootstrap = reached === undefined ? bootstrapFor(fs, logDir, found, options) : undefined
   const level = reached ?? bootstrap?.level ?? NEWEST_LEVEL
   // The level is checked first, because its error can name the Kafka release, while that of an
   // unknown record cannot.
-  ensureWritableLevel(level, found?.dir ?? root)
+  ensureWritableLevel(level, found?.dir ?? logDir)
   found?.newerRecords.ensureNone(found.dir)
   if (options.level !== undefined && options.level !== level) {
     throw new InvalidArgumentError(
-      `${root} has ${METADATA_VERSION_FEATURE} ${level} already, not ${options.level}`,
-      { file: root, hint: '--release-version applies only to a new directory' },
+      `${logDir} has ${METADATA_VERSION_FEATURE} ${level} already, not ${options.level}`,
+      { file: logDir, hint: '--release-version applies only to a new directory' },
     )
   }
-  if (bootstrap !== undefined) ensureAdoptable(fs, root)
+  if (bootstrap !== undefined) ensureAdoptable(fs, logDir)
   return { found, identity, writesIdentity, bootstrap, level }
 }
 
@@ -115,29 +115,32 @@ function levelOf({ state }: MetadataLog): number | undefined {
 
 function bootstrapFor(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   found: MetadataLog | undefined,
   options: MetadataPlanOptions,
 ): Bootstrap {
   if (found !== undefined && found.bootstrapValues.length > 0) {
     return bootstrapOf(found.bootstrapValues, found.dir)
   }
-  return readBootstrap(fs, root) ?? bootstrapAt(options.level ?? NEWEST_LEVEL)
+  return readBootstrap(fs, logDir) ?? bootstrapAt(options.level ?? NEWEST_LEVEL)
 }
 
 function identityOf(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   found: MetadataLog | undefined,
   options: MetadataPlanOptions,
-): { readonly identity: Identity; readonly writesIdentity: boolean } {
-  const path = join(root, META_PROPERTIES_NAME)
+): { readonly identity: LogDirIdentity; readonly writesIdentity: boolean } {
+  const path = join(logDir, META_PROPERTIES_NAME)
   if (!fs.exists(path)) {
     if (found !== undefined && found.endOffset > 0n) {
-      throw new InvalidArgumentError(`${root} has a metadata log but no ${META_PROPERTIES_NAME}`, {
-        file: path,
-        ...advice`${REBUILD}, or restore it from a backup: it names the cluster and the node that the log belongs to`,
-      })
+      throw new InvalidArgumentError(
+        `${logDir} has a metadata log but no ${META_PROPERTIES_NAME}`,
+        {
+          file: path,
+          ...advice`${REBUILD}, or restore it from a backup: it names the cluster and the node that the log belongs to`,
+        },
+      )
     }
     const { clusterId = randomUuid(), nodeId = 1 } = options
     return { identity: { clusterId, nodeId, directoryId: randomUuid() }, writesIdentity: true }
@@ -145,7 +148,7 @@ function identityOf(
   const { version, clusterId, nodeId, directoryId } = readMetaProperties(fs, path)
   if (options.nodeId !== undefined && nodeId !== undefined && nodeId !== options.nodeId) {
     throw new InvalidArgumentError(
-      `${root} belongs to node ${nodeId}, not to node ${options.nodeId}`,
+      `${logDir} belongs to node ${nodeId}, not to node ${options.nodeId}`,
       {
         file: path,
         hint: 'choose the directory and the node id that belong together, or a new directory',
@@ -167,7 +170,7 @@ function identityOf(
       file: path,
       hint:
         version === 0
-          ? `the directory ${isOfZooKeeper(fs, root) ? 'belongs to' : 'was migrated from'} a Kafka with ZooKeeper; --read-only serves it as it is, and --adopt DIR copies its partitions into a new log directory`
+          ? `the directory ${usesZooKeeper(fs, logDir) ? 'belongs to' : 'was migrated from'} a Kafka with ZooKeeper; --read-only serves it as it is, and --adopt DIR copies its partitions into a new log directory`
           : 'version 1 is known (Kafka 2.8 to 4.4); --read-only serves the directory as it is',
     })
   }

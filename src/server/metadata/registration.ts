@@ -9,9 +9,9 @@ import {
   lastBatchEpoch,
   type Log,
   type LogManager,
-  partitionFolderName,
+  partitionDirName,
 } from '../../storage/index.ts'
-import { partitionCountOf } from './coordinator-topics.ts'
+import { inferPartitionCount } from './coordinator-topics.ts'
 import { producerIdAbove } from './folder-image.ts'
 
 export interface ArrivingTopic {
@@ -36,7 +36,7 @@ export function registrationOf(
 ): MetadataChange[] {
   const changes: MetadataChange[] = []
   for (const { topic, topicId, configs, partitions, minPartitionCount } of topics) {
-    const partitionCount = Math.max(minPartitionCount, partitionCountOf(topic, logs))
+    const partitionCount = Math.max(minPartitionCount, inferPartitionCount(topic, logs))
     const values = new Map(Object.entries(configs))
     const existing = image.topicsById.get(topicId)
     if (existing === undefined) {
@@ -48,7 +48,7 @@ export function registrationOf(
       )
     }
     for (const partition of partitions) {
-      const log = logs.logs.get(partitionFolderName(topic, partition))?.log
+      const log = logs.logs.get(partitionDirName(topic, partition))?.log
       const reached = log === undefined ? -1 : latestEpochIn(log)
       if (reached < (existing?.partitions[partition]?.leaderEpoch ?? 0)) continue
       changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch: reached + 1 })

@@ -8,7 +8,7 @@ import { performance } from '../../base/platform/timers.ts'
 import { type DisplacedSegments, isOutOfSpace, type Log } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
-import { checkLimits } from './limits.ts'
+import { checkMetadataLimits } from './limits.ts'
 
 /**
  * How long a full disk is assumed to stay full while its free space is unchanged. The time is
@@ -31,7 +31,7 @@ export interface FallibleStore extends Omit<MetadataStore, 'change'> {
    * Cuts off a failed change that is still in the log, where the next opening would take it for
    * valid.
    */
-  cutRefused(): void
+  cutFailedBatch(): void
   abandon(): void
 }
 
@@ -45,7 +45,7 @@ export interface StoreOpening {
    * Whether the log's directory still exists. If it does not, reopening the log would begin a new
    * cluster.
    */
-  readonly isThere: () => boolean
+  readonly dirExists: () => boolean
 }
 
 /**
@@ -80,7 +80,7 @@ export function unlessStillFull(
  */
 export class ReopeningMetadataStore implements MetadataStore {
   readonly #open: StoreOpening['open']
-  readonly #isThere: () => boolean
+  readonly #dirExists: () => boolean
   readonly #changing = new Semaphore()
   #store: FallibleStore | undefined
   #displaced: DisplacedSegments | undefined
@@ -88,12 +88,12 @@ export class ReopeningMetadataStore implements MetadataStore {
   #isClosed = false
 
   private constructor(
-    { open, isThere }: StoreOpening,
+    { open, dirExists }: StoreOpening,
     store: FallibleStore | undefined,
     image: MetadataImage,
   ) {
     this.#open = open
-    this.#isThere = isThere
+    this.#dirExists = dirExists
     this.#store = store
     this.#image = image
   }
@@ -119,7 +119,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     const open = (): never => {
       throw new StorageIoError('the metadata log has failed')
     }
-    return new ReopeningMetadataStore({ open, isThere: () => true }, store, store.image)
+    return new ReopeningMetadataStore({ open, dirExists: () => true }, store, store.image)
   }
 
   /** Whether the log is open. It is false from a failure until the log is reopened. */
@@ -163,7 +163,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   apply(changes: readonly MetadataChange[]): MetadataImage {
     if (this.isChanging)
       throw new StorageIoError('another change of the metadata waits for the disk')
-    checkLimits(this.image, changes)
+    checkMetadataLimits(this.image, changes)
     return runToCompletion(this.#reopen()).apply(changes)
   }
 
@@ -174,7 +174,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   *#change(decide: () => readonly MetadataChange[]): Steps<boolean> {
     const changes = decide()
     if (changes.length === 0) return false
-    checkLimits(this.image, changes)
+    checkMetadataLimits(this.image, changes)
     const store = yield* this.#reopen()
     yield* store.applyInSteps(changes)
     return true
@@ -213,12 +213,12 @@ export class ReopeningMetadataStore implements MetadataStore {
   *#reopen(): Steps<FallibleStore> {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
-    if (!this.#isThere())
+    if (!this.#dirExists())
       throw new StorageIoError('the directory of the metadata log is gone or was replaced')
     if (this.#store !== undefined) {
       this.#displaced ??= this.#store.displaced
-      yield* this.#displaced?.ensureBack() ?? []
-      this.#store.cutRefused()
+      yield* this.#displaced?.ensureRestored() ?? []
+      this.#store.cutFailedBatch()
       this.#image = this.#store.image
       this.#store.abandon()
       this.#store = this.#displaced = undefined

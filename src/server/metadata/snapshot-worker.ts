@@ -7,11 +7,11 @@ import { wallClockMs } from '../../base/platform/timers.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { writeSnapshot } from './write-snapshot.ts'
 
-export interface SnapshotOrder {
-  readonly root: string
+export interface SnapshotWorkerData {
+  readonly logDir: string
   /** The offset at which the snapshot ends, exclusive. */
   readonly offset: bigint
 }
 
-const { root, offset } = workerData as SnapshotOrder
-writeSnapshot(diskFileSystem, root, offset, BigInt(wallClockMs()))
+const { logDir, offset } = workerData as SnapshotWorkerData
+writeSnapshot(diskFileSystem, logDir, offset, BigInt(wallClockMs()))

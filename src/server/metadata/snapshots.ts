@@ -7,7 +7,7 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { runInBackground } from '../scheduling/background.ts'
 import type { ReopeningMetadataStore } from './reopening-metadata-store.ts'
-import type { SnapshotOrder } from './snapshot-worker.ts'
+import type { SnapshotWorkerData } from './snapshot-worker.ts'
 import { KEPT_SNAPSHOTS, removePartialSnapshots } from './write-snapshot.ts'
 
 /**
@@ -17,7 +17,7 @@ import { KEPT_SNAPSHOTS, removePartialSnapshots } from './write-snapshot.ts'
 const PAUSE_AFTER_FAILURE_MS = 60_000
 
 export interface MetadataSnapshotsOptions {
-  readonly root: string
+  readonly logDir: string
   readonly store: Pick<ReopeningMetadataStore, 'log' | 'withLog'>
   /** `metadata.log.max.record.bytes.between.snapshots` */
   readonly bytesBetween: number
@@ -102,15 +102,15 @@ export class MetadataSnapshots {
 
   async #write(offset: bigint): Promise<void> {
     if (this.#isClosed) return
-    const { root } = this.#options
-    const workerData: SnapshotOrder = { root, offset }
+    const { logDir } = this.#options
+    const workerData: SnapshotWorkerData = { logDir, offset }
     const entry = workerEntry('snapshot')
     this.#worker = new Worker(entry, { name: 'snapshot', workerData })
     try {
       await once(this.#worker, 'exit')
     } finally {
       this.#worker = undefined
-      removePartialSnapshots(diskFileSystem, root)
+      removePartialSnapshots(diskFileSystem, logDir)
     }
   }
 }

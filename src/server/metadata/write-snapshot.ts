@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { snapshotBatches } from '../../internal-topics/metadata/kraft-control.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   type MetadataLog,
   readMetadataLog,
 } from '../../internal-topics/metadata/log.ts'
@@ -17,7 +17,7 @@ import {
   kraftSnapshotFileName,
   PART_SUFFIX,
 } from '../../storage/index.ts'
-import { batched } from './write.ts'
+import { groupIntoBatches } from './write.ts'
 
 /**
  * The number of snapshots that are kept. If the newest is damaged, the previous one and the log
@@ -36,17 +36,17 @@ export const KEPT_SNAPSHOTS = 2
  * @param now the time in milliseconds since 1970
  * @throws StorageIoError, and the errors of {@link readMetadataLog}
  */
-export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now: bigint): void {
-  const log = readMetadataLog(fs, root, { before: offset })
+export function writeSnapshot(fs: FileSystem, logDir: string, offset: bigint, now: bigint): void {
+  const log = readMetadataLog(fs, logDir, { before: offset })
   assert(log?.endOffset === offset, `the metadata log has a segment that ends at offset ${offset}`)
   assert(!log.hasOpenTransaction, 'a snapshot does not end inside a transaction')
   const { dir, lastEpoch: epoch } = log
   const path = join(dir, kraftSnapshotFileName(offset, epoch))
   const part = join(dir, kraftSnapshotFileName(offset, epoch, PART_SUFFIX))
-  removePartialSnapshots(fs, root)
+  removePartialSnapshots(fs, logDir)
   closeAfter(fs.open(part, 'create-new'), (file) => {
     let position = 0
-    const groups = batched(valuesOf(log))
+    const groups = groupIntoBatches(valuesOf(log))
     for (const batch of snapshotBatches({ epoch, timestamp: now }, groups, log.snapshotStart)) {
       file.write(batch, position)
       position += batch.length
@@ -59,8 +59,8 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
 }
 
 /** Removes the `.part` files of unfinished snapshots. */
-export function removePartialSnapshots(fs: FileSystem, root: string): void {
-  const dir = join(root, METADATA_FOLDER)
+export function removePartialSnapshots(fs: FileSystem, logDir: string): void {
+  const dir = join(logDir, METADATA_DIR_NAME)
   for (const name of fs.list(dir)) {
     if (name.endsWith(KRAFT_SNAPSHOT_SUFFIX + PART_SUFFIX)) fs.remove(join(dir, name))
   }

@@ -16,7 +16,7 @@ import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
  */
 export const BOOTSTRAP_TRANSACTION = 'Bootstrap records'
 /** How many records are processed between two yields to the event loop. */
-export const RECORDS_PER_STEP = 500
+export const METADATA_RECORDS_PER_STEP = 500
 /** QuorumController.MAX_RECORDS_PER_BATCH */
 const MAX_RECORDS_PER_BATCH = 10_000
 /** The space that is allowed for a record's fields besides its value. */
@@ -40,7 +40,7 @@ export interface MetadataWrite {
  * @param options.level the level of `metadata.version`; at a level without transactions the batches
  * get none
  */
-export function* writeOf(
+export function* buildMetadataWrite(
   values: readonly Buffer[],
   options: {
     /** The name of the transaction; undefined if each batch may take effect on its own. */
@@ -51,7 +51,7 @@ export function* writeOf(
   },
 ): Generator<void, MetadataWrite, void> {
   const { transaction: name, level, epoch, timestamp } = options
-  let groups = [...batched(values)]
+  let groups = [...groupIntoBatches(values)]
   const isTransaction =
     name !== undefined &&
     (groups.length > 1 || name === BOOTSTRAP_TRANSACTION) &&
@@ -59,14 +59,14 @@ export function* writeOf(
   if (isTransaction) {
     const begin = encodeMetadataRecord({ type: 'BeginTransactionRecord', value: { name } }, level)
     const end = encodeMetadataRecord({ type: 'EndTransactionRecord', value: {} }, level)
-    groups = [...batched([begin, ...values, end])]
+    groups = [...groupIntoBatches([begin, ...values, end])]
   }
   const batches: Buffer[] = []
   for (const group of groups) {
     const builder = new BatchBuilder({ partitionLeaderEpoch: epoch })
     for (const value of group) {
       builder.append(timestamp, { key: null, value })
-      if (builder.count % RECORDS_PER_STEP === 0) yield
+      if (builder.count % METADATA_RECORDS_PER_STEP === 0) yield
     }
     const batch = builder.build()
     if (batch !== undefined) batches.push(batch)
@@ -75,7 +75,9 @@ export function* writeOf(
 }
 
 /** Splits encoded records into groups that each fit one batch. */
-export function* batched(values: Iterable<Buffer>): Generator<readonly Buffer[], void, void> {
+export function* groupIntoBatches(
+  values: Iterable<Buffer>,
+): Generator<readonly Buffer[], void, void> {
   let group: Buffer[] = []
   let bytes = RECORD_BATCH_OVERHEAD
   for (const value of values) {

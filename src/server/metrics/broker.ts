@@ -1,5 +1,5 @@
 import type { ErrorName } from '../../base/error-codes.ts'
-import { type Log, parsePartitionFolder } from '../../storage/index.ts'
+import { type Log, parsePartitionDir } from '../../storage/index.ts'
 import type { BrokerServices } from '../services.ts'
 import type { Metric, Sample } from './text.ts'
 import type { TopicTraffic } from './traffic.ts'
@@ -104,7 +104,7 @@ function* logSamples(
   // Iterate over a copy, because a topic that is deleted and recreated during the scrape would
   // otherwise appear twice.
   for (const [name, { log }] of [...logs]) {
-    const labels = parsePartitionFolder(name)
+    const labels = parsePartitionDir(name)
     if (labels !== undefined && log.isOpen) yield { labels: { ...labels }, value: value(log) }
   }
 }

@@ -12,17 +12,17 @@ import type { Records } from '../../protocol/writer.ts'
 import type { OpenFile } from '../../storage/index.ts'
 import { RequestAdmission } from '../scheduling/request-admission.ts'
 import type { RequestCost } from '../scheduling/request-cost.ts'
-import type { Answer } from './connection.ts'
-import { FileRecords } from './file-records.ts'
+import type { RequestOutcome } from './connection.ts'
+import { SegmentRecords } from './file-records.ts'
 import {
   CLOSE_CONNECTION,
-  type Handle,
+  type HandlerFunction,
   NO_RESPONSE,
   type Reply,
   type RequestHook,
 } from './reply.ts'
 import type { RequestContext } from './request-context.ts'
-import { holdFiles } from './response.ts'
+import { pinResponseFiles } from './response.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /**
@@ -48,7 +48,7 @@ export interface ApiSpec<Request, Response> {
    */
   readonly writes?: boolean
   readonly cost?: RequestCost<Request>
-  readonly handle: Handle<Request, Response>
+  readonly handle: HandlerFunction<Request, Response>
   /** Lists the segment files that a response refers to. They are kept open until it is sent. */
   readonly filesOf?: (response: Response) => Iterable<OpenFile>
   /** Whether the connection is closed once this response is sent. */
@@ -79,7 +79,7 @@ export interface ApiHandler {
     context: RequestContext,
     correlationId: number,
     onRequest?: RequestHook,
-  ) => Answer | Promise<Answer>
+  ) => RequestOutcome | Promise<RequestOutcome>
 }
 
 /** Makes a handler that decodes a request, passes it to `spec.handle` and encodes the reply. */
@@ -117,7 +117,7 @@ function encode<Request, Response>(
   reply: Reply<Response>,
   { apiVersion, schedule }: RequestContext,
   correlationId: number,
-): Answer | Promise<Answer> {
+): RequestOutcome | Promise<RequestOutcome> {
   if (reply === NO_RESPONSE) return 'none'
   if (reply === CLOSE_CONNECTION) return 'close'
   const header = { apiVersion, correlationId }
@@ -125,8 +125,8 @@ function encode<Request, Response>(
   const thenClose = spec.endsConnection?.(reply) === true
   if ('totalBytes' in written) return answerOf(written, thenClose)
   // Retention, compaction or the deletion of a topic may close a file between two steps.
-  const release = holdFiles(spec.filesOf?.(reply) ?? [])
-  const steps = function* (): Steps<Answer> {
+  const release = pinResponseFiles(spec.filesOf?.(reply) ?? [])
+  const steps = function* (): Steps<RequestOutcome> {
     try {
       return { ...answerOf(yield* written, thenClose), release }
     } catch (error) {
@@ -137,7 +137,10 @@ function encode<Request, Response>(
   return schedule.runLater(() => schedule.run(steps()))
 }
 
-function answerOf({ chunks, tail }: ResponseFrame, thenClose: boolean): Exclude<Answer, string> {
+function answerOf(
+  { chunks, tail }: ResponseFrame,
+  thenClose: boolean,
+): Exclude<RequestOutcome, string> {
   const parts = chunks.map(partOf)
   if (tail === undefined) return thenClose ? { parts, thenClose } : { parts }
   const pieces = function* (): Generator<readonly ResponsePart[], void, void> {
@@ -148,6 +151,6 @@ function answerOf({ chunks, tail }: ResponseFrame, thenClose: boolean): Exclude<
 
 function partOf(chunk: Records): ResponsePart {
   if (Buffer.isBuffer(chunk)) return chunk
-  if (chunk instanceof FileRecords) return chunk.slice
+  if (chunk instanceof SegmentRecords) return chunk.slice
   throw new TypeError('records are neither bytes nor a slice of a file')
 }

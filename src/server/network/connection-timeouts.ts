@@ -23,7 +23,7 @@ export interface ConnectionLimits {
 }
 
 /** The state of a connection at the moment when its timeouts are checked. */
-export interface Activity {
+export interface ConnectionActivity {
   /** Whether a request is being handled, or its response is being sent. */
   readonly isBusy: boolean
   readonly isSending: boolean
@@ -66,17 +66,18 @@ export class ConnectionTimeouts {
    * Decides whether a timeout has passed.
    * @returns `close` to close the connection, `hurry` to end the wait of its request, or undefined
    */
-  check(now: number, activity: Activity): 'close' | 'hurry' | undefined {
+  check(now: number, activity: ConnectionActivity): 'close' | 'hurry' | undefined {
     const { isBusy, isSending } = activity
     const isHandling = isBusy && !isSending
-    const stillMs = now - this.#lastProgressMs
+    const sinceProgressMs = now - this.#lastProgressMs
     if (activity.isUnauthenticated && this.login.hasPassed(now, activity.isQueued || isHandling))
       return 'close'
-    if ((isSending || activity.isReceiving) && stillMs > this.#limits.stalledMs) return 'close'
-    if (!isBusy && !isSending && stillMs > this.#limits.idleMs) return 'close'
+    if ((isSending || activity.isReceiving) && sinceProgressMs > this.#limits.stalledMs)
+      return 'close'
+    if (!isBusy && !isSending && sinceProgressMs > this.#limits.idleMs) return 'close'
     if (activity.isFrameLate) return 'close'
-    if (activity.isAbandoned && !isSending && stillMs > ABANDONED_MS) return 'close'
-    return isHandling && activity.isPaused && stillMs > UNWATCHED_MS ? 'hurry' : undefined
+    if (activity.isAbandoned && !isSending && sinceProgressMs > ABANDONED_MS) return 'close'
+    return isHandling && activity.isPaused && sinceProgressMs > UNWATCHED_MS ? 'hurry' : undefined
   }
 }
 

@@ -2,7 +2,7 @@ import type { RecordsSlice } from '../../protocol/writer.ts'
 import type { LogSlice } from '../../storage/index.ts'
 
 /** Records in a fetch response that stay in their segment file until they are sent. */
-export class FileRecords implements RecordsSlice {
+export class SegmentRecords implements RecordsSlice {
   readonly slice: LogSlice
   #sizeInBytes: number | undefined
 

@@ -46,7 +46,7 @@ export class FrameAssembler {
   /** The read position in the first chunk. */
   #start = 0
   /** Which frames in the first chunk may be in use: none, only the one that was taken last, or earlier ones too. */
-  #lent: 'none' | 'last' | 'earlier' = 'none'
+  #framesInUse: 'none' | 'last' | 'earlier' = 'none'
   /**
    * The buffer that only the most recently taken frame still uses, which {@link reuse} recycles.
    */
@@ -175,7 +175,7 @@ export class FrameAssembler {
   take(): Buffer {
     const size = this.isComplete ? this.frameBytes : undefined
     if (size === undefined) assert.fail('the frame is incomplete')
-    if (this.#lent === 'last') this.#lent = 'earlier'
+    if (this.#framesInUse === 'last') this.#framesInUse = 'earlier'
     this.#lastMemory = undefined
     const joined = this.#joined
     if (joined !== undefined) {
@@ -195,7 +195,7 @@ export class FrameAssembler {
    * be reused.
    */
   reuse(): void {
-    if (this.#lent === 'last') this.#lent = 'none'
+    if (this.#framesInUse === 'last') this.#framesInUse = 'none'
     if (this.#lastMemory !== undefined) recycle(this.#lastMemory)
     this.#lastMemory = undefined
   }
@@ -205,7 +205,7 @@ export class FrameAssembler {
     const bytes = this.#bytes
     this.#chunks = []
     this.#start = 0
-    this.#lent = 'none'
+    this.#framesInUse = 'none'
     this.#bytes = 0
     this.#joined = undefined
     return bytes
@@ -235,9 +235,9 @@ export class FrameAssembler {
     if (first !== undefined && first.length - this.#start >= length) {
       const taken = first.subarray(this.#start, this.#start + length)
       this.#start += length
-      if (this.#lent === 'none') this.#lent = 'last'
+      if (this.#framesInUse === 'none') this.#framesInUse = 'last'
       if (this.#start === first.length) {
-        this.#leave(first)
+        this.#finishChunk(first)
         // There is usually one chunk, and `pop` is faster than `shift`, which leaves V8's compiled
         // code.
         if (this.#chunks.length === 1) this.#chunks.pop()
@@ -262,7 +262,7 @@ export class FrameAssembler {
       at += copied
       this.#start += copied
       if (this.#start < chunk.length) break
-      this.#leave(chunk)
+      this.#finishChunk(chunk)
       used++
     }
     this.#chunks.splice(0, used)
@@ -273,10 +273,10 @@ export class FrameAssembler {
    * Moves the read position past a chunk, and recycles the chunk unless a taken frame still uses
    * it.
    */
-  #leave(chunk: Buffer): void {
-    if (this.#lent === 'none') recycle(chunk)
-    else if (this.#lent === 'last') this.#lastMemory = chunk
-    this.#lent = 'none'
+  #finishChunk(chunk: Buffer): void {
+    if (this.#framesInUse === 'none') recycle(chunk)
+    else if (this.#framesInUse === 'last') this.#lastMemory = chunk
+    this.#framesInUse = 'none'
     this.#start = 0
   }
 }

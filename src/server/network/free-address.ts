@@ -8,7 +8,7 @@ import type { Endpoint } from './listener.ts'
  * @returns the IP address and the port that were bound
  * @throws the system's error from `listen`
  */
-export async function ensureFree({ host, port }: Endpoint): Promise<Endpoint> {
+export async function ensureAddressIsFree({ host, port }: Endpoint): Promise<Endpoint> {
   const server = createServer()
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)

@@ -13,7 +13,7 @@ import type { ConnectionLimits } from './connection-timeouts.ts'
 import { Handshakes } from './tls/handshakes.ts'
 import type { RequestMemoryPool } from '../memory/request-memory-pool.ts'
 import { ResponseBudget } from '../memory/response-budget.ts'
-import { CHUNK_BYTES } from './socket-reader.ts'
+import { READ_CHUNK_BYTES } from './socket-reader.ts'
 import { SCHEDULER } from '../../base/concurrency/scheduler.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
@@ -56,7 +56,7 @@ export interface ListenerOptions {
 }
 
 /** The minimum time between two log messages about refused connections. */
-const NOTE_MS = 60_000
+const REFUSAL_LOG_INTERVAL_MS = 60_000
 /** The interval of the sweep, which checks every connection for timeouts. */
 const SWEEP_MS = 1000
 /** How many connections a sweep checks before it lets other work run. */
@@ -197,7 +197,7 @@ export class Listener {
 
   #noteRefusal(message: string): void {
     const now = performance.now()
-    if (now - this.#notedMs < NOTE_MS) return
+    if (now - this.#notedMs < REFUSAL_LOG_INTERVAL_MS) return
     this.#notedMs = now
     this.#options.onListenerFailure?.(new Error(message))
   }
@@ -247,7 +247,7 @@ export class Listener {
     const share = Math.floor(
       (shares * READ_AHEAD_BYTES) / (this.#connections.size + this.#handshaking.size + 1),
     )
-    return Math.min(CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
+    return Math.min(READ_CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
   }
 
   #sweep(connections = [...this.#connections]): void {

@@ -10,7 +10,7 @@ export const CLOSE_CONNECTION = Symbol('close connection')
 export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNECTION
 
 /** A reply, or a promise of one. */
-export type Replying<Response> = Reply<Response> | Promise<Reply<Response>>
+export type ReplyOrPromise<Response> = Reply<Response> | Promise<Reply<Response>>
 
 /**
  * Handles a decoded request. If its work grows with the request or with the broker's state, the
@@ -18,10 +18,10 @@ export type Replying<Response> = Reply<Response> | Promise<Reply<Response>>
  * yielded promise. A generator keeps its request in memory, so a handler that waits for minutes
  * returns a promise instead.
  */
-export type Handle<Request, Response> = (
+export type HandlerFunction<Request, Response> = (
   request: Request,
   context: RequestContext,
-) => Replying<Response> | Steps<Replying<Response>>
+) => ReplyOrPromise<Response> | Steps<ReplyOrPromise<Response>>
 
 /**
  * A callback that sees a decoded request before its handler does. The handler waits for a returned

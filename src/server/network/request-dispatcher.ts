@@ -4,10 +4,10 @@ import { readRequestStart, writeResponse } from '../../protocol/frame.ts'
 import { API_VERSIONS_RESPONSE } from '../../protocol/messages/api-versions-response.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
-import type { Answer, Connection } from './connection.ts'
+import type { RequestOutcome, Connection } from './connection.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
-import { keptName } from '../long-names.ts'
+import { truncateLongName } from '../long-names.ts'
 import { ALL_RIGHTS, type Authorizer } from '../security/authorizer.ts'
 
 /**
@@ -18,7 +18,11 @@ export interface RequestGate {
    * Answers a raw SASL token, which old clients send without a request header. Returns undefined if
    * the frame is an ordinary request.
    */
-  token(frame: Buffer, connection: Connection, session: ClientSession): Promise<Answer> | undefined
+  token(
+    frame: Buffer,
+    connection: Connection,
+    session: ClientSession,
+  ): Promise<RequestOutcome> | undefined
   /** Lets a request pass, or returns a promise that rejects and so closes the connection. */
   admit(context: RequestContext): 'pass' | Promise<never>
 }
@@ -33,7 +37,7 @@ export interface RequestInterceptor {
       readonly correlationId: number
     },
     handler: ApiHandler,
-  ): Promise<Answer>
+  ): Promise<RequestOutcome>
 }
 
 /**
@@ -72,7 +76,11 @@ export class RequestDispatcher {
     return this.#requests
   }
 
-  dispatch(frame: Buffer, connection: Connection, advertised: Endpoint): Answer | Promise<Answer> {
+  dispatch(
+    frame: Buffer,
+    connection: Connection,
+    advertised: Endpoint,
+  ): RequestOutcome | Promise<RequestOutcome> {
     const session = this.sessionOf(connection)
     const token = this.#gate?.token(frame, connection, session)
     if (token !== undefined) return token
@@ -92,7 +100,7 @@ export class RequestDispatcher {
       api,
       apiVersion,
       requestBytes: frame.length,
-      clientId: typeof clientId === 'string' ? keptName(clientId) : null,
+      clientId: typeof clientId === 'string' ? truncateLongName(clientId) : null,
       connection,
       schedule: connection.schedule,
       session,
@@ -132,7 +140,7 @@ export class RequestDispatcher {
  * Tells a client that is newer than the broker which versions of ApiVersions it can use. The client
  * then asks again on the same connection.
  */
-function unknownVersion({ api, versions }: ApiHandler, correlationId: number): Answer {
+function unknownVersion({ api, versions }: ApiHandler, correlationId: number): RequestOutcome {
   const { chunks } = writeResponse(
     API_VERSIONS_RESPONSE,
     { apiVersion: 0, correlationId },

@@ -1,11 +1,15 @@
 import type { Socket } from 'node:net'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
-import { laneOfGrown, type ResponseBudget, type UnsentResponse } from '../memory/response-budget.ts'
+import {
+  laneOfGrownResponse,
+  type ResponseBudget,
+  type UnsentResponse,
+} from '../memory/response-budget.ts'
 import { LANES } from '../scheduling/lanes.ts'
 import {
-  keptBytesOf,
+  responseMemoryBytes,
   lengthOf,
-  Pace,
+  ResponsePace,
   type ResponseTail,
   transferParts,
   transferTail,
@@ -34,7 +38,7 @@ export interface EncodedResponse {
   readonly thenClose?: boolean | undefined
 }
 
-export interface SenderOptions {
+export interface ResponseSenderOptions {
   /** The memory for the unsent responses of all connections. */
   readonly responses: ResponseBudget
   readonly readAheadBytes: (shares?: number) => number
@@ -55,15 +59,15 @@ interface Owner {
  */
 export class ResponseSender {
   readonly #owner: Owner
-  readonly #options: SenderOptions
-  readonly #pace = new Pace()
+  readonly #options: ResponseSenderOptions
+  readonly #pace = new ResponsePace()
   #unsent: UnsentResponse | undefined
   readonly #isEncrypted: boolean
   #isCorked = false
   #sentBytes = 0
   #hasSentPiece = false
 
-  constructor(owner: Owner, options: SenderOptions) {
+  constructor(owner: Owner, options: ResponseSenderOptions) {
     this.#owner = owner
     this.#options = options
     this.#isEncrypted = 'encrypted' in owner.socket
@@ -143,10 +147,10 @@ export class ResponseSender {
   }
 
   #count(response: EncodedResponse, apiKey: number, unreadSince: () => number | undefined): void {
-    const bytes = keptBytesOf(response.parts, response.tail)
-    const longLane = laneOfGrown(apiKey, bytes)
+    const bytes = responseMemoryBytes(response.parts, response.tail)
+    const grownLane = laneOfGrownResponse(apiKey, bytes)
     const close = (): void => LANES.closing.run(() => this.#owner.close())
-    this.#unsent = { bytes, lane: this.#owner.lane, longLane, unreadSince, close }
+    this.#unsent = { bytes, lane: this.#owner.lane, grownLane, unreadSince, close }
     this.#options.responses.add(this.#unsent)
   }
 }

@@ -11,12 +11,17 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { performance } from '../../base/platform/timers.ts'
 import { descriptorShares, type OpenFile, transfer } from '../../storage/index.ts'
-import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
+import {
+  copyResponseParts,
+  MAX_WHOLE_RESPONSE_BYTES,
+  type ResponsePart,
+  writeWhole,
+} from './whole-response.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 /** The size of a connection's first piece, below which its pace never falls. */
 const FIRST_PIECE_BYTES = 256 * 1024
-const LAST_PIECE_BYTES = 4 * 1024 * 1024
+const MAX_PIECE_BYTES = 4 * 1024 * 1024
 /** A reader that takes a piece within this time gets a larger one next. */
 const QUICK_MS = 250
 /** The most parts in one piece. Each range of a file takes a system call. */
@@ -30,17 +35,17 @@ const SENDFILE_RANGE_BYTES = 65_536
 const COPIED_BYTES = 8 * 1024 * 1024
 const SMALLEST_COPY_BYTES = 4096
 /** The most files that one response pins. Each may have to be opened first. */
-const MAX_HELD_FILES = 200
+const MAX_PINNED_FILES = 200
 /** About how much memory a part takes besides its bytes. */
 const PART_BYTES = 100
 /**
  * The most responses queued on one socket. Node counts only their bytes, but each short one can
  * keep 8 KiB of its buffer pool alive.
  */
-const MAX_QUEUED_ANSWERS = 8
+const MAX_QUEUED_RESPONSES = 8
 
 /** The number of responses written to each socket since its queue was last seen empty. */
-const queuedAnswers = new WeakMap<Socket, number>()
+const queuedResponses = new WeakMap<Socket, number>()
 /** How many responses are being sent in pieces. */
 let senders = 0
 /**
@@ -49,8 +54,8 @@ let senders = 0
  */
 let freeDescriptors = 64
 /** The files that responses have pinned (kept open), each with the number of its pins. */
-const heldFiles = new Map<OpenFile, number>()
-let maxHeldFiles: number | undefined
+const pinnedFiles = new Map<OpenFile, number>()
+let maxPinnedFiles: number | undefined
 
 /**
  * Writes a response's bytes.
@@ -62,13 +67,14 @@ export function writeBytes(
   parts: readonly Uint8Array[],
   waiter: { readonly signal: AbortSignal },
 ): Promise<unknown> | undefined {
-  const queued = socket.writableLength === 0 ? 1 : (queuedAnswers.get(socket) ?? 0) + 1
-  if (queued >= MAX_QUEUED_ANSWERS) return writeAndWait(socket, Buffer.concat(parts), waiter.signal)
+  const queued = socket.writableLength === 0 ? 1 : (queuedResponses.get(socket) ?? 0) + 1
+  if (queued >= MAX_QUEUED_RESPONSES)
+    return writeAndWait(socket, Buffer.concat(parts), waiter.signal)
   let taken = true
   if (parts.length > 1) socket.cork()
   for (const part of parts) taken = socket.write(part)
   if (parts.length > 1) socket.uncork()
-  if (socket.writableLength > 0) queuedAnswers.set(socket, queued)
+  if (socket.writableLength > 0) queuedResponses.set(socket, queued)
   return taken ? undefined : once(socket, 'drain', { signal: waiter.signal })
 }
 
@@ -85,7 +91,7 @@ function writeAndWait(socket: Socket, bytes: Buffer, signal: AbortSignal): Promi
 }
 
 /** Sizes the pieces of a response: small at first, and larger while the client reads quickly. */
-export class Pace {
+export class ResponsePace {
   #pieceBytes = FIRST_PIECE_BYTES
   /**
    * The time, as `performance.now()`, since which a piece has waited for the client. Undefined if
@@ -118,7 +124,7 @@ export class Pace {
 
 interface TransferOptions {
   readonly signal: AbortSignal
-  readonly pace: Pace
+  readonly pace: ResponsePace
   readonly onProgress: () => void
 }
 
@@ -178,10 +184,10 @@ export async function transferParts(
   }
   // Retention, compaction and deletion may close files meanwhile, but the announced bytes must
   // still be sent.
-  const release = holdFiles(filesOf(parts))
+  const release = pinResponseFiles(filesOf(parts))
   senders++
   try {
-    const rest = new Rest(parts)
+    const rest = new UnsentParts(parts)
     for (let left = bytes; left > 0;) {
       if (left < bytes ? !LANES.sending.canContinue() : waits)
         await new Promise<void>((goOn) => LANES.sending.defer(goOn))
@@ -205,7 +211,7 @@ export async function transferParts(
  */
 async function sendPiece(
   socket: Socket,
-  rest: Rest,
+  rest: UnsentParts,
   maxBytes: number,
   signal: AbortSignal,
 ): Promise<number> {
@@ -216,20 +222,20 @@ async function sendPiece(
     const releases: ((() => void) | undefined)[] = []
     freeDescriptors -= files.length + 1
     try {
-      for (const file of files) releases.push(file.hold?.())
+      for (const file of files) releases.push(file.pin?.())
       return (await transfer({ to: socket, parts, signal })).bytesSent
     } finally {
       freeDescriptors += files.length + 1
       for (const release of releases) release?.()
     }
   }
-  if (maxBytes > LARGEST_BYTES) parts = rest.peek(LARGEST_BYTES)
+  if (maxBytes > MAX_WHOLE_RESPONSE_BYTES) parts = rest.peek(MAX_WHOLE_RESPONSE_BYTES)
   let written: Promise<unknown> | undefined = writeWhole(socket, parts, lengthOf(parts))
   if (written === undefined) {
     const share = Math.max(SMALLEST_COPY_BYTES, Math.floor(COPIED_BYTES / senders))
     parts = rest.peek(Math.min(FIRST_PIECE_BYTES, maxBytes, share))
     const copy = Buffer.allocUnsafe(lengthOf(parts))
-    fill(copy, 0, parts)
+    copyResponseParts(copy, 0, parts)
     written = writeBytes(socket, [copy], { signal })
   }
   await written
@@ -247,15 +253,15 @@ function filesOf(parts: readonly ResponsePart[]): OpenFile[] {
  * All responses together pin at most a quarter of the logs' descriptors. If a file that is not
  * pinned is closed before it is sent, the connection ends, and the client fetches again.
  */
-export function holdFiles(files: Iterable<OpenFile>): () => void {
+export function pinResponseFiles(files: Iterable<OpenFile>): () => void {
   const releases: (() => void)[] = []
   const releaseAll = (): void => {
     for (const release of releases.splice(0)) release()
   }
   try {
     for (const file of files) {
-      if (releases.length === MAX_HELD_FILES) break
-      releases.push(holdIfRoom(file))
+      if (releases.length === MAX_PINNED_FILES) break
+      releases.push(pinIfRoom(file))
     }
   } catch (error) {
     releaseAll()
@@ -264,16 +270,16 @@ export function holdFiles(files: Iterable<OpenFile>): () => void {
   return releaseAll
 }
 
-function holdIfRoom(file: OpenFile): () => void {
-  maxHeldFiles ??= descriptorShares().logs / 4
-  const count = heldFiles.get(file) ?? 0
-  if (count === 0 && heldFiles.size >= maxHeldFiles) return () => undefined
-  const release = file.hold?.()
-  heldFiles.set(file, count + 1)
+function pinIfRoom(file: OpenFile): () => void {
+  maxPinnedFiles ??= descriptorShares().logs / 4
+  const count = pinnedFiles.get(file) ?? 0
+  if (count === 0 && pinnedFiles.size >= maxPinnedFiles) return () => undefined
+  const release = file.pin?.()
+  pinnedFiles.set(file, count + 1)
   return () => {
-    const left = (heldFiles.get(file) ?? 1) - 1
-    if (left === 0) heldFiles.delete(file)
-    else heldFiles.set(file, left)
+    const left = (pinnedFiles.get(file) ?? 1) - 1
+    if (left === 0) pinnedFiles.delete(file)
+    else pinnedFiles.set(file, left)
     release?.()
   }
 }
@@ -293,12 +299,12 @@ export function lengthOf(parts: readonly ResponsePart[]): number {
 /** Returns the size of the next piece, after one that took `elapsedMs`. */
 export function nextPieceBytes(pieceBytes: number, elapsedMs: number): number {
   return elapsedMs < QUICK_MS
-    ? Math.min(LAST_PIECE_BYTES, pieceBytes * 2)
+    ? Math.min(MAX_PIECE_BYTES, pieceBytes * 2)
     : Math.max(FIRST_PIECE_BYTES, pieceBytes / 2)
 }
 
 /** A cursor over the unsent bytes of a response. */
-class Rest {
+class UnsentParts {
   readonly #parts: readonly ResponsePart[]
   #index = 0
   /** The position within the part at `#index`. */
@@ -345,7 +351,7 @@ class Rest {
 const TAIL_WEIGHT = 4
 
 /** Returns the memory, in bytes, that a response takes until it is sent. */
-export function keptBytesOf(
+export function responseMemoryBytes(
   parts: readonly ResponsePart[],
   tail: ResponseTail | undefined,
 ): number {

@@ -3,10 +3,10 @@ import { ReadThrottle, type ThrottledSocket } from '../scheduling/read-throttle.
 import { LANES } from '../scheduling/lanes.ts'
 
 /** The most bytes that are read at once before it is known which frame they belong to. */
-export const CHUNK_BYTES = 65_536
+export const READ_CHUNK_BYTES = 65_536
 
 /** The consumer of a socket's bytes. */
-export interface Receiver {
+export interface SocketReceiver {
   /**
    * Called after each read. Returns the buffer for the next read, or the maximum size of the next
    * chunk.
@@ -30,7 +30,7 @@ interface Handle {
 const throttle = new ReadThrottle()
 
 /** All sockets read their chunks into this buffer, from which they are copied at once. */
-const SHARED_MEMORY = new ArrayBuffer(CHUNK_BYTES)
+const SHARED_MEMORY = new ArrayBuffer(READ_CHUNK_BYTES)
 const shared = Buffer.from(SHARED_MEMORY)
 
 /**
@@ -42,7 +42,7 @@ const shared = Buffer.from(SHARED_MEMORY)
  * @param accepted a socket from which nothing has been read
  * @returns the socket to use from now on
  */
-export function readSocket(accepted: Socket, receiver: Receiver): Socket {
+export function readSocket(accepted: Socket, receiver: SocketReceiver): Socket {
   const inner = accepted as unknown as { _handle?: Handle | null }
   const { _handle: handle } = inner
   if (handle?.constructor.name !== 'TCP' || !('useUserBuffer' in handle)) {
@@ -69,7 +69,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
   const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
   const throttled: ThrottledSocket = {
     readAtMs: -Infinity,
-    hold: () => void (isRead() && handle.readStop()),
+    suspend: () => void (isRead() && handle.readStop()),
     release: () => void (isRead() && handle.readStart()),
   }
   throttle.add(throttled)
@@ -94,7 +94,7 @@ class ClientSocket extends Socket {
   }
 }
 
-function copyOf(bytes: number, { allocate }: Receiver): Buffer {
+function copyOf(bytes: number, { allocate }: SocketReceiver): Buffer {
   const copy = allocate?.(bytes) ?? Buffer.allocUnsafe(bytes)
   copy.set(new Uint8Array(SHARED_MEMORY, 0, bytes))
   return copy

@@ -13,12 +13,12 @@ const BUFFER_BYTES = 1024 * 1024 + 64 * 1024
  * The largest response that fits a buffer. That is enough for the 1 MiB of a partition that a
  * client asks for by default, and the response around it.
  */
-export const LARGEST_BYTES = BUFFER_BYTES - PAGE_BYTES
+export const MAX_WHOLE_RESPONSE_BYTES = BUFFER_BYTES - PAGE_BYTES
 /** The number of buffers. While all are in use, further responses are sent in pieces. */
 const MAX_BUFFERS = 8
 
 const free: Buffer[] = []
-let made = 0
+let bufferCount = 0
 
 /**
  * Copies a response with file ranges into one buffer, and writes it at once. Up to about a MiB this
@@ -31,11 +31,11 @@ export function writeWhole(
   parts: readonly ResponsePart[],
   bytes: number,
 ): Promise<void> | undefined {
-  const buffer = bytes > LARGEST_BYTES ? undefined : takeBuffer()
+  const buffer = bytes > MAX_WHOLE_RESPONSE_BYTES ? undefined : takeBuffer()
   if (buffer === undefined) return undefined
   const start = startOf(parts)
   try {
-    fill(buffer, start, parts)
+    copyResponseParts(buffer, start, parts)
   } catch (error) {
     free.push(buffer)
     throw error
@@ -51,8 +51,8 @@ export function writeWhole(
 
 function takeBuffer(): Buffer | undefined {
   const found = free.pop()
-  if (found !== undefined || made === MAX_BUFFERS) return found
-  made++
+  if (found !== undefined || bufferCount === MAX_BUFFERS) return found
+  bufferCount++
   return Buffer.from(alignedMemory(BUFFER_BYTES), 0, BUFFER_BYTES)
 }
 
@@ -75,7 +75,11 @@ function startOf(parts: readonly ResponsePart[]): number {
  * Copies the parts to `buffer`, from `start` on.
  * @throws TransferFailedError if a file is too short
  */
-export function fill(buffer: Buffer, start: number, parts: readonly ResponsePart[]): void {
+export function copyResponseParts(
+  buffer: Buffer,
+  start: number,
+  parts: readonly ResponsePart[],
+): void {
   let at = start
   for (const part of parts) {
     if (part instanceof Uint8Array) {

@@ -3,7 +3,7 @@ import type { ClientQuota, MetadataImage } from '../../internal-topics/metadata/
 import { type Clock, STEADY_CLOCK } from '../scheduling/clock.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { type Limit, QuotaLimits } from './limits.ts'
+import { type QuotaLimit, QuotaLimits } from './limits.ts'
 import { Rate, type Windows } from './rate.ts'
 
 /**
@@ -44,7 +44,7 @@ export class ClientQuotaManager {
       readonly quotas: WeakRef<object>
       readonly user: string
       readonly clientId: string | null
-      readonly limit: Limit | undefined
+      readonly limit: QuotaLimit | undefined
     }
   >()
   /** The rate of each user and client id that share a limit, with the most recently used last. */
@@ -64,7 +64,7 @@ export class ClientQuotaManager {
   }
 
   /** Whether the client has a limit. */
-  concerns(client: Requester): boolean {
+  hasLimit(client: Requester): boolean {
     return this.#limitOf(client) !== undefined
   }
 
@@ -106,7 +106,7 @@ export class ClientQuotaManager {
    * Returns the largest amount that a client can use at once. More would throttle it even if it had
    * used nothing before.
    */
-  mostAtOnce(client: Requester): number {
+  maxBurst(client: Requester): number {
     const { count, ms } = this.#windows
     const bound = this.#limitOf(client)?.bound ?? Infinity
     // A quota may be NaN, which Java turns into 0.
@@ -123,7 +123,7 @@ export class ClientQuotaManager {
     return ms
   }
 
-  #limitOf({ session, clientId }: Requester): Limit | undefined {
+  #limitOf({ session, clientId }: Requester): QuotaLimit | undefined {
     const quotas = this.#quotas()
     if (quotas.size === 0) return undefined
     const last = this.#last.get(session)
@@ -146,8 +146,8 @@ export class ClientQuotaManager {
     return limit
   }
 
-  #rateOf({ user, clientId }: Limit): Rate {
-    const key = JSON.stringify([short(user), short(clientId)])
+  #rateOf({ user, clientId }: QuotaLimit): Rate {
+    const key = JSON.stringify([hashIfLong(user), hashIfLong(clientId)])
     const rate = this.#rates.get(key) ?? new Rate(this.#windows)
     this.#rates.delete(key)
     this.#rates.set(key, rate)
@@ -159,7 +159,7 @@ export class ClientQuotaManager {
   }
 }
 
-function short(name: string): string {
+function hashIfLong(name: string): string {
   return name.length > LONGEST_NAME ? createHash('sha256').update(name).digest('hex') : name
 }
 

@@ -15,7 +15,7 @@ export interface QuotaClient {
  * A limit per second, with the user and client id whose requests share it. Either is empty if the
  * quota does not depend on it.
  */
-export interface Limit extends QuotaClient {
+export interface QuotaLimit extends QuotaClient {
   readonly bound: number
 }
 
@@ -50,7 +50,7 @@ export class QuotaLimits {
    * Returns the most specific limit that applies, or undefined if none does. Kafka:
    * core/server/ClientQuotaManager.scala, DefaultQuotaCallback
    */
-  of({ user, clientId }: QuotaClient): Limit | undefined {
+  of({ user, clientId }: QuotaClient): QuotaLimit | undefined {
     const clients: readonly Name[] = clientId === '' ? [undefined] : [clientId, null, undefined]
     for (const userName of [user, null, undefined]) {
       for (const clientName of clients) {

@@ -6,7 +6,7 @@ import type { BrokerCalls, RegistrySetup } from './calls.ts'
 import { RegistryError } from './errors.ts'
 
 /** Applies the broker's users and ACLs to the HTTP requests of the schema registry. */
-export class Access {
+export class RegistryAccess {
   readonly #broker: BrokerCalls
   readonly #setup: RegistrySetup
   /**

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
-import type { Metadata } from '../../internal-topics/schemas/metadata.ts'
+import type { SchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
 import {
   isReference,
   type Setting,
@@ -23,19 +23,19 @@ import { SchemaLimitError } from '../../schema-types/limits.ts'
 import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import type { ParsedSchema } from '../../schema-types/schema-type.ts'
 import { RegistryError } from './errors.ts'
-import { LATEST } from './lookups.ts'
+import { LATEST_VERSION } from './lookups.ts'
 import { hasMetadata, metadataIn } from './metadata.ts'
 import { refuseUnsupported, settingOf } from './settings.ts'
-import type { Store } from './store.ts'
+import type { RegistryStore } from './store.ts'
 
 /** The schema of a request, parsed and with its references resolved to version numbers. */
-export interface Candidate extends RegisteredSchema {
+export interface SchemaCandidate extends RegisteredSchema {
   readonly subject: string
   readonly schemaType: string
   readonly references: readonly SchemaReference[]
   /** The canonical text. */
   readonly schema: string
-  readonly metadata: Metadata | undefined
+  readonly metadata: SchemaMetadata | undefined
   readonly isNormalized: boolean
   readonly parsed: ParsedSchema
 }
@@ -45,11 +45,11 @@ export interface Candidate extends RegisteredSchema {
  * @throws InvalidInputError for a schema that cannot be parsed
  */
 export async function candidateOf(
-  store: Store,
+  store: RegistryStore,
   subject: string,
   body: Setting,
   normalize: boolean,
-): Promise<Candidate> {
+): Promise<SchemaCandidate> {
   const { schema = '', schemaType: type = '', references: given = [] } = body
   refuseUnsupported(body, ['ruleSet', 'schemaTagsToAdd', 'schemaTagsToRemove'])
   const isEmpty = typeof schema === 'string' && schema.trim() === ''
@@ -68,7 +68,7 @@ export async function candidateOf(
   const isNormalized = normalize || settingOf(store, 'CONFIG', subject)['normalize'] === true
   const references = given.map(({ name, subject: other, version }) => {
     const latest =
-      version === LATEST
+      version === LATEST_VERSION
         ? store.state.versionsOf(qualified(other, contextOf(subject))).at(-1)
         : undefined
     return { name, subject: other, version: latest?.version ?? version }
@@ -92,8 +92,8 @@ export async function candidateOf(
  * @throws InvalidInputError
  */
 export async function validateCandidate(
-  store: Store,
-  { subject, schemaType, references, parsed }: Candidate,
+  store: RegistryStore,
+  { subject, schemaType, references, parsed }: SchemaCandidate,
   isImported = false,
 ): Promise<void> {
   const { state } = store
@@ -114,7 +114,7 @@ export async function validateCandidate(
 }
 
 export async function parseRegistered(
-  { state }: Store,
+  { state }: RegistryStore,
   registered: RegisteredSchema,
 ): Promise<ParsedSchema> {
   // A request may parse many versions, and other requests get a turn between them.
@@ -140,8 +140,8 @@ export function typeOf({ schemaType }: RegisteredSchema): string {
  * then a version with any metadata matches.
  */
 export async function findRequested(
-  store: Store,
-  candidate: Candidate,
+  store: RegistryStore,
+  candidate: SchemaCandidate,
   versions: readonly StoredSchema[],
 ): Promise<StoredSchema | undefined> {
   const { metadata } = candidate
@@ -158,8 +158,8 @@ export async function findRequested(
  * spelling wins.
  */
 export async function findSame(
-  store: Store,
-  candidate: Candidate,
+  store: RegistryStore,
+  candidate: SchemaCandidate,
   versions: readonly StoredSchema[],
 ): Promise<StoredSchema | undefined> {
   const references = referencesKey(candidate, candidate.isNormalized)
@@ -191,7 +191,7 @@ type Digests = Readonly<Record<'identity' | 'text', string>>
 const digests = new WeakMap<StoredSchema, Map<string, Digests>>()
 
 async function storedDigests(
-  store: Store,
+  store: RegistryStore,
   stored: StoredSchema,
   isResolved: boolean,
   normalize: boolean,

@@ -4,14 +4,14 @@
  */
 import { InvalidInputError } from '../../base/errors.ts'
 import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
-import { Comparison } from '../../schema-types/comparison.ts'
+import { SchemaComparison } from '../../schema-types/comparison.ts'
 import type { ParsedSchema } from '../../schema-types/schema-type.ts'
-import { type Candidate, parseRegistered, typeOf } from './candidate.ts'
+import { type SchemaCandidate, parseRegistered, typeOf } from './candidate.ts'
 import { shortened } from './errors.ts'
 import { settingOf } from './settings.ts'
-import type { Store } from './store.ts'
+import type { RegistryStore } from './store.ts'
 
-export interface Verdict {
+export interface CompatibilityResult {
   readonly level: string
   /** The reasons why the schema is incompatible; empty if it is compatible. */
   readonly messages: readonly string[]
@@ -22,16 +22,16 @@ export interface Verdict {
  * Compares a schema with the last of these versions or, at a transitive level, with all of them,
  * newest first. It stops at the first incompatible version.
  */
-export async function judge(
-  store: Store,
-  candidate: Candidate,
+export async function checkCompatibility(
+  store: RegistryStore,
+  candidate: SchemaCandidate,
   versions: readonly StoredSchema[],
-): Promise<Verdict> {
+): Promise<CompatibilityResult> {
   const level = String(settingOf(store, 'CONFIG', candidate.subject)['compatibilityLevel'])
   const compared = level === 'NONE' ? [] : versions.slice(level.endsWith('_TRANSITIVE') ? 0 : -1)
   const warnings = new Set<string>()
   const reading = (reader: ParsedSchema, writer: ParsedSchema, what: string): string[] => {
-    const comparison = new Comparison()
+    const comparison = new SchemaComparison()
     const problems = reader.problemsReading(writer.model, comparison)
     for (const each of comparison.warnings) warnings.add(each)
     return problems.map(({ path, text }) => `${what}${path && ` at ${path.slice(1)}`}: ${text}`)

@@ -6,21 +6,21 @@
 import type { SchemasChange, StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
-import { LATEST, referrersOf, versionOf, versionsOf } from './lookups.ts'
+import { LATEST_VERSION, referrersOf, versionOf, versionsOf } from './lookups.ts'
 import { writableMode } from './settings.ts'
-import type { Decision, Store } from './store.ts'
+import type { WriteDecision, RegistryStore } from './store.ts'
 
 const SETTINGS = ['CONFIG', 'MODE'] as const
 const NOT_DELETED = 'was not deleted first before being permanently deleted'
 const SOFT_DELETED = 'was soft deleted.Set permanent=true to delete permanently'
 
 export function deleteVersion(
-  store: Store,
+  store: RegistryStore,
   subject: string,
   version: number,
   isPermanent: boolean,
-): Decision {
-  const found = versionOf(store, subject, version, isPermanent || version !== LATEST)
+): WriteDecision {
+  const found = versionOf(store, subject, version, isPermanent || version !== LATEST_VERSION)
   const named = `Subject '${subject}' Version ${found.version}`
   if (!isPermanent && found.deleted)
     throw new RegistryError('versionIsDeleted', `${named} ${SOFT_DELETED}`)
@@ -30,12 +30,16 @@ export function deleteVersion(
   return {
     result: found.version,
     changes: isPermanent
-      ? removal(store, subject, [found])
+      ? permanentDeletion(store, subject, [found])
       : [{ type: 'SCHEMA', schema: { ...found, deleted: true } }],
   }
 }
 
-export function deleteSubject(store: Store, subject: string, isPermanent: boolean): Decision {
+export function deleteSubject(
+  store: RegistryStore,
+  subject: string,
+  isPermanent: boolean,
+): WriteDecision {
   const versions = versionsOf(store, subject, true).filter(({ deleted }) => isPermanent || !deleted)
   if (versions.length === 0)
     throw new RegistryError('subjectIsDeleted', `Subject '${subject}' ${SOFT_DELETED}`)
@@ -44,12 +48,12 @@ export function deleteSubject(store: Store, subject: string, isPermanent: boolea
     throw new RegistryError('subjectIsLive', `Subject '${subject}' ${NOT_DELETED}`)
   return {
     result: versions.map(({ version }) => version),
-    changes: isPermanent ? removal(store, subject, versions) : softDeletion(versions),
+    changes: isPermanent ? permanentDeletion(store, subject, versions) : softDeletion(versions),
   }
 }
 
 /** Deletes all subjects softly, so that the ids which clients have cached stay valid, and removes all configs and modes. */
-export function deleteAll({ state }: Store): Decision<void> {
+export function deleteAll({ state }: RegistryStore): WriteDecision<void> {
   const settings = SETTINGS.flatMap((type) =>
     Array.from(state.settings[type].keys(), (subject) => ({ type, subject, setting: undefined })),
   )
@@ -67,7 +71,7 @@ export function tombstoneOf({ subject, version }: StoredSchema): SchemasChange {
 }
 
 function ensureDeletable(
-  store: Store,
+  store: RegistryStore,
   subject: string,
   versions: readonly StoredSchema[],
   isPermanent: boolean,
@@ -75,11 +79,11 @@ function ensureDeletable(
   writableMode(store, subject)
   const leaving = new Set(versions)
   for (const each of versions) {
-    const user = referrersOf(store, each, isPermanent).find((other) => !leaving.has(other))
-    if (user === undefined) continue
+    const referrer = referrersOf(store, each, isPermanent).find((other) => !leaving.has(other))
+    if (referrer === undefined) continue
     throw new RegistryError(
       'referenced',
-      `version ${user.version} of ${user.subject} refers to version ${each.version} of ${subject}`,
+      `version ${referrer.version} of ${referrer.subject} refers to version ${each.version} of ${subject}`,
     )
   }
 }
@@ -98,8 +102,8 @@ function softDeletion(versions: readonly StoredSchema[], reset?: true): SchemasC
  * Returns the changes that delete versions permanently. A subject's config and mode are deleted
  * with its last version.
  */
-function removal(
-  { state }: Store,
+function permanentDeletion(
+  { state }: RegistryStore,
   subject: string,
   versions: readonly StoredSchema[],
 ): SchemasChange[] {

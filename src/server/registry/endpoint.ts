@@ -5,12 +5,12 @@ import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { SchemaLimitError } from '../../schema-types/limits.ts'
-import type { Access } from './access.ts'
+import type { RegistryAccess } from './access.ts'
 import { announcedBytes, readBody } from './body.ts'
 import { RegistryError } from './errors.ts'
 import { RegistryRequest } from './request.ts'
 import { routeOf } from './routes.ts'
-import type { Store } from './store.ts'
+import type { RegistryStore } from './store.ts'
 
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 const IDLE_MS = 120_000
@@ -24,7 +24,7 @@ const TIMEOUTS = {
  * While the requests and responses under way use this much memory, further ones above `LARGE_BYTES`
  * are refused.
  */
-const MAX_HELD_BYTES = 64 * 1024 * 1024
+const MAX_RESERVED_BYTES = 64 * 1024 * 1024
 const LARGE_BYTES = 16 * 1024
 /**
  * The most requests under way. Requests of clients that have disconnected count too, until their
@@ -36,17 +36,17 @@ const MAX_PIPELINED = 16
 
 /** The schema registry's HTTP server. It has no `close`, because it ends with its worker thread. */
 export class RegistryEndpoint {
-  readonly #store: Store
-  readonly #access: Access
+  readonly #store: RegistryStore
+  readonly #access: RegistryAccess
   readonly #pipelines = new WeakMap<Socket, { count: number; last: Promise<void> }>()
   /**
    * Large requests run one at a time, because a parsed schema is many times as large as its text.
    */
   readonly #largeRequests = new SerialQueue()
   #requests = 0
-  #heldBytes = 0
+  #reservedBytes = 0
 
-  constructor(store: Store, access: Access) {
+  constructor(store: RegistryStore, access: RegistryAccess) {
     this.#store = store
     this.#access = access
   }
@@ -85,19 +85,19 @@ export class RegistryEndpoint {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const closed = new Promise((resolve) => response.once('close', resolve))
-    let held = 0
-    const hold = (bytes: number): number => {
-      if (bytes > LARGE_BYTES && held === 0 && this.#heldBytes > MAX_HELD_BYTES)
+    let reserved = 0
+    const reserve = (bytes: number): number => {
+      if (bytes > LARGE_BYTES && reserved === 0 && this.#reservedBytes > MAX_RESERVED_BYTES)
         throw new RegistryError('busy', 'too many large requests are under way; try again')
-      held += bytes
-      this.#heldBytes += bytes
+      reserved += bytes
+      this.#reservedBytes += bytes
       return bytes
     }
     let text: string
     try {
-      const result = await this.#run(request, hold)
+      const result = await this.#run(request, reserve)
       text = typeof result === 'string' ? result : JSON.stringify(result)
-      hold(text.length)
+      reserve(text.length)
     } catch (error) {
       const { status, code, message, detail } = this.#refusalOf(error)
       text = JSON.stringify({ error_code: code, message, detail })
@@ -113,10 +113,10 @@ export class RegistryEndpoint {
     // have sent all of it.
     request.resume()
     await closed
-    this.#heldBytes -= held
+    this.#reservedBytes -= reserved
   }
 
-  async #run(incoming: IncomingMessage, hold: (bytes: number) => number): Promise<unknown> {
+  async #run(incoming: IncomingMessage, reserve: (bytes: number) => number): Promise<unknown> {
     const { method = '', url = '' } = incoming
     const user = await this.#access.userOf(incoming)
     const request = new RegistryRequest(url)
@@ -125,9 +125,9 @@ export class RegistryEndpoint {
     const answer = (): Promise<unknown> =>
       this.#store.catchUp().then(() => run(this.#store, request))
     if (method !== 'POST' && method !== 'PUT') return answer()
-    const announced = hold(announcedBytes(incoming))
+    const announced = reserve(announcedBytes(incoming))
     const { body, length } = await readBody(incoming, announced)
-    hold(length - announced)
+    reserve(length - announced)
     request.body = body
     return length > LARGE_BYTES ? this.#largeRequests.enqueue(answer) : answer()
   }

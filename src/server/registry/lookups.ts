@@ -14,17 +14,17 @@ import {
 import { chooseById } from '../../internal-topics/schemas/state.ts'
 import { RegistryError, shortened } from './errors.ts'
 import { hasContent } from './settings.ts'
-import type { Store } from './store.ts'
+import type { RegistryStore } from './store.ts'
 
 /** The version number that stands for `latest`. */
-export const LATEST = -1
+export const LATEST_VERSION = -1
 
 /**
  * Returns the error for something that was not found. If `_schemas` is damaged, it is unknown
  * whether the thing exists, so the error is a server error and not a 404.
  */
 export function notFound(
-  { damage }: Store,
+  { damage }: RegistryStore,
   code: 'noSchema' | 'noSubject' | 'noVersion',
   what: string,
   phrase = 'Schema not found',
@@ -34,7 +34,7 @@ export function notFound(
 }
 
 export function versionNumber(text: string): number {
-  if (text.toLowerCase() === 'latest' || text === '-1') return LATEST
+  if (text.toLowerCase() === 'latest' || text === '-1') return LATEST_VERSION
   if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= MAX_INT32) return Number(text)
   throw new RegistryError(
     'invalidVersion',
@@ -43,7 +43,11 @@ export function versionNumber(text: string): number {
   )
 }
 
-export function versionsOf(store: Store, subject: string, withDeleted: boolean): StoredSchema[] {
+export function versionsOf(
+  store: RegistryStore,
+  subject: string,
+  withDeleted: boolean,
+): StoredSchema[] {
   const versions = store.state.versionsOf(subject, withDeleted)
   if (versions.length === 0)
     throw notFound(store, 'noSubject', `the subject ${subject}`, `Subject '${subject}' not found.`)
@@ -51,7 +55,7 @@ export function versionsOf(store: Store, subject: string, withDeleted: boolean):
 }
 
 export function versionOf(
-  store: Store,
+  store: RegistryStore,
   subject: string,
   version: number,
   withDeleted: boolean,
@@ -63,7 +67,7 @@ export function versionOf(
     stored &&
     ((stored.reset && store.state.isPresent(stored)) || (store.setup.readOnly && withDeleted))
   if (isKept && store.state.referringTo(stored).length > 0) return stored
-  return among(store, versionsOf(store, subject, withDeleted), subject, version)
+  return versionAmong(store, versionsOf(store, subject, withDeleted), subject, version)
 }
 
 /**
@@ -71,7 +75,7 @@ export function versionOf(
  * as in Confluent's registry.
  */
 export async function searchContexts(
-  { state, damage }: Store,
+  { state, damage }: RegistryStore,
   subject: string,
   lookUp: (subject: string) => Promise<StoredSchema> | StoredSchema,
 ): Promise<StoredSchema> {
@@ -91,13 +95,13 @@ export async function searchContexts(
   throw failure
 }
 
-export function among(
-  store: Store,
+export function versionAmong(
+  store: RegistryStore,
   versions: readonly StoredSchema[],
   subject: string,
   version: number,
 ): StoredSchema {
-  const found = versions.findLast((each) => version === LATEST || each.version === version)
+  const found = versions.findLast((each) => version === LATEST_VERSION || each.version === version)
   if (found === undefined)
     throw notFound(
       store,
@@ -108,7 +112,7 @@ export function among(
   return found
 }
 
-export function versionWithId(store: Store, id: string, subject: string): StoredSchema {
+export function versionWithId(store: RegistryStore, id: string, subject: string): StoredSchema {
   const versions = /^\d+$/.test(id) ? served(store, store.state.withId(Number(id))) : []
   // After damage the subject's context is named explicitly, because another context's schema must
   // not stand in for one that is lost.
@@ -128,7 +132,7 @@ export function versionWithId(store: Store, id: string, subject: string): Stored
   throw notFound(store, 'noSchema', `the schema ${id}`, `Schema ${id} not found`)
 }
 
-export function versionWithGuid(store: Store, guid: string): StoredSchema {
+export function versionWithGuid(store: RegistryStore, guid: string): StoredSchema {
   const found = served(store, store.state.withGuid(guid.toLowerCase())).findLast(hasKnownGuid)
   if (found === undefined)
     throw notFound(store, 'noSchema', `the schema ${guid}`, `Schema ${guid} not found`)
@@ -137,7 +141,7 @@ export function versionWithGuid(store: Store, guid: string): StoredSchema {
 
 /** The versions that are in the context of a subject, without those that were deleted permanently. */
 export function inContextOf(
-  { state }: Store,
+  { state }: RegistryStore,
   subject: string,
   versions: readonly StoredSchema[],
 ): StoredSchema[] {
@@ -147,7 +151,7 @@ export function inContextOf(
 }
 
 export function referrersOf(
-  { state }: Store,
+  { state }: RegistryStore,
   version: StoredSchema,
   withDeleted: boolean,
 ): StoredSchema[] {
@@ -164,6 +168,6 @@ export function hasKnownGuid({ md5, ruleSet }: StoredSchema): boolean {
  * Filters out the versions that were deleted permanently. A read-only registry serves those too,
  * because a backup's records may have been written with them.
  */
-function served({ state, setup }: Store, versions: StoredSchema[]): StoredSchema[] {
+function served({ state, setup }: RegistryStore, versions: StoredSchema[]): StoredSchema[] {
   return setup.readOnly ? versions : versions.filter(state.isPresent)
 }

@@ -3,7 +3,10 @@
  * sensitive names), in requests and in new versions.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type Metadata, metadataOf } from '../../internal-topics/schemas/metadata.ts'
+import {
+  type SchemaMetadata,
+  normalizeSchemaMetadata,
+} from '../../internal-topics/schemas/metadata.ts'
 import type { Setting, StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { RegistryError } from './errors.ts'
 import { hasContent } from './settings.ts'
@@ -15,8 +18,8 @@ const VERSION = 'confluent:version'
  * Returns the metadata of a request's body: undefined if the body has no such member, and an empty
  * object if the member has no content.
  */
-export function metadataIn({ metadata: given }: Setting): Metadata | undefined {
-  const metadata = metadataOf(given)
+export function metadataIn({ metadata: given }: Setting): SchemaMetadata | undefined {
+  const metadata = normalizeSchemaMetadata(given)
   if (metadata === undefined && hasContent(given))
     throw new RegistryError(
       'invalidSchema',
@@ -26,8 +29,8 @@ export function metadataIn({ metadata: given }: Setting): Metadata | undefined {
 }
 
 /** The metadata as a version with this number stores it. */
-export function numbered(given: unknown, version: number): Metadata | undefined {
-  const metadata = metadataOf(given)
+export function withVersionNumber(given: unknown, version: number): SchemaMetadata | undefined {
+  const metadata = normalizeSchemaMetadata(given)
   if (metadata?.properties?.[VERSION] === undefined) return metadata
   return { ...metadata, properties: { ...metadata.properties, [VERSION]: String(version) } }
 }
@@ -36,8 +39,8 @@ export function numbered(given: unknown, version: number): Metadata | undefined 
  * Whether a version has this metadata. The property with the version's own number may be absent on
  * either side.
  */
-export function hasMetadata(stored: StoredSchema, wanted: Metadata | undefined): boolean {
-  const [own, other] = [metadataOf(stored.metadata), wanted].map((each) => ({
+export function hasMetadata(stored: StoredSchema, wanted: SchemaMetadata | undefined): boolean {
+  const [own, other] = [normalizeSchemaMetadata(stored.metadata), wanted].map((each) => ({
     ...each,
     properties: { [VERSION]: String(stored.version), ...each?.properties },
   }))

@@ -5,23 +5,23 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
+import { normalizeSchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
 import { guidOf, type Setting, type StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { contextOf, withoutContext } from '../../internal-topics/schemas/registered-schemas.ts'
 import {
-  type Candidate,
+  type SchemaCandidate,
   candidateOf,
   findRequested,
   findSame,
   validateCandidate,
 } from './candidate.ts'
-import { judge } from './compatibility.ts'
+import { checkCompatibility } from './compatibility.ts'
 import { tombstoneOf } from './deletion.ts'
 import { RegistryError, shortened } from './errors.ts'
 import { hasKnownGuid, inContextOf, referrersOf } from './lookups.ts'
-import { numbered } from './metadata.ts'
+import { withVersionNumber } from './metadata.ts'
 import { writableMode } from './settings.ts'
-import type { Decision, Store } from './store.ts'
+import type { WriteDecision, RegistryStore } from './store.ts'
 
 /** The id and the version that a request asks for. */
 interface Wanted {
@@ -34,7 +34,7 @@ interface Wanted {
  * none.
  */
 export async function register(
-  store: Store,
+  store: RegistryStore,
   subject: string,
   body: Setting,
   normalize: boolean,
@@ -46,13 +46,13 @@ export async function register(
       `The specified subject '${subject}' is not a valid.`,
     )
   const wanted = { id: numberIn(body, 'id', 0), version: numberIn(body, 'version', 1) }
-  const findLive = (candidate: Candidate): Promise<StoredSchema | undefined> => {
+  const findLive = (candidate: SchemaCandidate): Promise<StoredSchema | undefined> => {
     const isWanted = ({ id, version }: StoredSchema): boolean =>
       (wanted.id ?? id) === id && (wanted.version ?? version) === version
     return findRequested(store, candidate, store.state.versionsOf(subject).filter(isWanted))
   }
-  const parse = (): Promise<Candidate> =>
-    candidateOf(store, subject, completed(store, subject, body), normalize)
+  const parse = (): Promise<SchemaCandidate> =>
+    candidateOf(store, subject, withLatestSchema(store, subject, body), normalize)
   // A known schema is returned without waiting for the write queue, and even in a read-only mode.
   const known = await findLive(await parse())
   if (known !== undefined) return known
@@ -66,17 +66,17 @@ export async function register(
 }
 
 /** Fills in the schema of the subject's latest version if the body has metadata and no schema. */
-function completed({ state }: Store, subject: string, body: Setting): Setting {
+function withLatestSchema({ state }: RegistryStore, subject: string, body: Setting): Setting {
   if (body['schema'] || body['metadata'] === undefined) return body
   const { schema, schemaType, references } = state.versionsOf(subject).at(-1) ?? {}
   return { ...body, schema, schemaType: schemaType ?? '', references: references ?? [] }
 }
 
 async function addVersion(
-  store: Store,
-  candidate: Candidate,
+  store: RegistryStore,
+  candidate: SchemaCandidate,
   wanted: Wanted,
-): Promise<Decision<StoredSchema>> {
+): Promise<WriteDecision<StoredSchema>> {
   const { subject, schemaType } = candidate
   const [{ state }, context] = [store, contextOf(subject)]
   const isImport = writableMode(store, subject) === 'IMPORT'
@@ -106,9 +106,9 @@ async function addVersion(
   if (!isImport) await ensureCompatible(store, candidate)
 
   const metadata = isImport
-    ? metadataOf(candidate.metadata)
-    : numbered(candidate.metadata ?? state.versionsOf(subject).at(-1)?.metadata, version)
-  const holders = inContextOf(
+    ? normalizeSchemaMetadata(candidate.metadata)
+    : withVersionNumber(candidate.metadata ?? state.versionsOf(subject).at(-1)?.metadata, version)
+  const sameIdCandidates = inContextOf(
     store,
     subject,
     wanted.id === undefined
@@ -118,9 +118,11 @@ async function addVersion(
   const same = await findSame(
     store,
     candidate,
-    holders.filter((each) => isDeepStrictEqual(metadataOf(each.metadata), metadata)),
+    sameIdCandidates.filter((each) =>
+      isDeepStrictEqual(normalizeSchemaMetadata(each.metadata), metadata),
+    ),
   )
-  if (isImport && same === undefined && holders.length > 0)
+  if (isImport && same === undefined && sameIdCandidates.length > 0)
     throw new RegistryError(
       'notPermitted',
       `the id ${wanted.id} names another schema`,
@@ -160,9 +162,9 @@ async function addVersion(
   }
 }
 
-async function ensureCompatible(store: Store, candidate: Candidate): Promise<void> {
+async function ensureCompatible(store: RegistryStore, candidate: SchemaCandidate): Promise<void> {
   const { subject } = candidate
-  const { level, messages, warnings } = await judge(
+  const { level, messages, warnings } = await checkCompatibility(
     store,
     candidate,
     store.state.versionsOf(subject),

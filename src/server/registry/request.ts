@@ -34,7 +34,7 @@ export class RegistryRequest {
    * Whether the path matches a route.
    * @param pattern the segments of a path, in which a word in capitals stands for any segment
    */
-  fits(pattern: readonly string[]): boolean {
+  matches(pattern: readonly string[]): boolean {
     return (
       pattern.length === this.#segments.length &&
       pattern.every((word, i) => word === this.#segments[i] || /^[A-Z]/.test(word))

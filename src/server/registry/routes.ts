@@ -4,7 +4,7 @@
  * matches any segment, and a part in brackets is optional.
  */
 import { InvalidInputError } from '../../base/errors.ts'
-import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
+import { normalizeSchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
 import { guidOf, type StoredSchema } from '../../internal-topics/schemas/records.ts'
 import {
   contextName,
@@ -20,14 +20,14 @@ import {
   typeOf,
   validateCandidate,
 } from './candidate.ts'
-import { judge } from './compatibility.ts'
+import { checkCompatibility } from './compatibility.ts'
 import { deleteSubject, deleteVersion } from './deletion.ts'
 import { RegistryError, shortened } from './errors.ts'
 import {
-  among,
+  versionAmong,
   hasKnownGuid,
   inContextOf,
-  LATEST,
+  LATEST_VERSION,
   notFound,
   referrersOf,
   searchContexts,
@@ -39,14 +39,14 @@ import {
 import { register } from './registration.ts'
 import type { RegistryRequest } from './request.ts'
 import { deleteSetting, getSetting, putConfig, putMode } from './settings.ts'
-import type { Store } from './store.ts'
+import type { RegistryStore } from './store.ts'
 
-type Run = (store: Store, request: RegistryRequest) => unknown
+type RouteHandler = (store: RegistryStore, request: RegistryRequest) => unknown
 
 /** A `subjectPrefix` that begins with this text matches subjects in every context. */
 const ANY_CONTEXT = ':*:'
 
-const READS: Readonly<Record<string, Run>> = {
+const READS: Readonly<Record<string, RouteHandler>> = {
   'GET /': () => ({}),
   'GET /associations/resources/ID': () => [],
   'GET /associations/resources/NAMESPACE/NAME': () => [],
@@ -68,14 +68,14 @@ const READS: Readonly<Record<string, Run>> = {
   'GET /schemas/guids/ID': async (store, request) =>
     formatted(store, request, versionWithGuid(store, request.id)),
   'GET /schemas/ids/ID': async (store, request) => {
-    const found = ofId(store, request)
+    const found = versionOfId(store, request)
     const maxId = request.flag('fetchMaxId')
       ? store.state.highestIds.get(contextOf(found.subject))
       : undefined
     return { ...(await formatted(store, request, found)), maxId }
   },
   'GET /schemas/ids/ID/schema': async (store, request) =>
-    (await formatted(store, request, ofId(store, request))).schema,
+    (await formatted(store, request, versionOfId(store, request))).schema,
   'GET /schemas/ids/ID/subjects': (store, request) =>
     request.page([...new Set(usesOfId(store, request).map(({ subject }) => subject))]),
   'GET /schemas/ids/ID/versions': (store, request) =>
@@ -96,21 +96,21 @@ const READS: Readonly<Record<string, Run>> = {
     )
   },
   'GET /subjects/SUBJECT/versions/VERSION': async (store, request) =>
-    formatted(store, request, await ofPath(store, request)),
+    formatted(store, request, await versionOfPath(store, request)),
   'GET /subjects/SUBJECT/versions/VERSION/schema': async (store, request) =>
-    (await formatted(store, request, await ofPath(store, request))).schema,
+    (await formatted(store, request, await versionOfPath(store, request))).schema,
   'GET /subjects/SUBJECT/versions/VERSION/referencedby': (store, request) => {
-    const users = referrersOf(
+    const referrers = referrersOf(
       store,
-      versionOf(store, request.subject, request.version, request.version !== LATEST),
+      versionOf(store, request.subject, request.version, request.version !== LATEST_VERSION),
       false,
     )
-    return request.page([...new Set(users.map(({ id }) => id))].sort((a, b) => a - b))
+    return request.page([...new Set(referrers.map(({ id }) => id))].sort((a, b) => a - b))
   },
   'GET /subjects/SUBJECT/metadata': (store, request) => {
     const [keys, values] = [request.texts('key'), request.texts('value')]
     const found = versionsOf(store, request.subject, withDeleted(request)).findLast((each) => {
-      const { properties } = metadataOf(each.metadata) ?? {}
+      const { properties } = normalizeSchemaMetadata(each.metadata) ?? {}
       return (
         properties && keys.slice(0, values.length).every((key, i) => properties[key] === values[i])
       )
@@ -119,7 +119,7 @@ const READS: Readonly<Record<string, Run>> = {
     throw notFound(store, 'noSchema', `a version of ${request.subject} with this metadata`)
   },
   'POST /subjects/SUBJECT': async (store, request) =>
-    formatted(store, request, await ofBody(store, request)),
+    formatted(store, request, await versionOfBody(store, request)),
 
   'POST /compatibility/subjects/SUBJECT/versions': (store, request) =>
     compatibility(store, request, store.state.versionsOf(request.subject)),
@@ -129,12 +129,14 @@ const READS: Readonly<Record<string, Run>> = {
     return compatibility(
       store,
       request,
-      version === LATEST ? versions.slice(-1) : [among(store, versions, subject, version)],
+      version === LATEST_VERSION
+        ? versions.slice(-1)
+        : [versionAmong(store, versions, subject, version)],
     )
   },
 }
 
-const WRITES: Readonly<Record<string, Run>> = {
+const WRITES: Readonly<Record<string, RouteHandler>> = {
   'POST /subjects/SUBJECT/versions': async (store, request) => {
     const version = await register(store, request.subject, request.body, request.flag('normalize'))
     return { ...(await formatted(store, request, version)), subject: undefined }
@@ -169,8 +171,8 @@ const ROUTES = Object.entries({ ...READS, ...WRITES }).flatMap(([name, run]) =>
 export function routeOf(
   method: string,
   request: RegistryRequest,
-): { readonly run: Run; readonly operation: 'read' | 'write' } {
-  const fitting = ROUTES.filter(({ pattern }) => request.fits(pattern))
+): { readonly run: RouteHandler; readonly operation: 'read' | 'write' } {
+  const fitting = ROUTES.filter(({ pattern }) => request.matches(pattern))
   const route = fitting.find((each) => each.method === (method === 'HEAD' ? 'GET' : method))
   if (route !== undefined) return route
   if (fitting.length === 0) throw new RegistryError('noRoute', 'HTTP 404 Not Found')
@@ -184,13 +186,13 @@ function withDeleted(request: RegistryRequest): boolean {
   return request.flag('deleted') || request.flag('deletedOnly')
 }
 
-function ofPath(store: Store, request: RegistryRequest): Promise<StoredSchema> {
+function versionOfPath(store: RegistryStore, request: RegistryRequest): Promise<StoredSchema> {
   return searchContexts(store, request.subject, (subject) =>
     versionOf(store, subject, request.version, withDeleted(request)),
   )
 }
 
-function ofBody(store: Store, request: RegistryRequest): Promise<StoredSchema> {
+function versionOfBody(store: RegistryStore, request: RegistryRequest): Promise<StoredSchema> {
   return searchContexts(store, request.subject, async (subject) => {
     const versions = versionsOf(store, subject, withDeleted(request))
     const candidate = await candidateOf(store, subject, request.body, request.flag('normalize'))
@@ -200,12 +202,12 @@ function ofBody(store: Store, request: RegistryRequest): Promise<StoredSchema> {
   })
 }
 
-function ofId(store: Store, request: RegistryRequest): StoredSchema {
+function versionOfId(store: RegistryStore, request: RegistryRequest): StoredSchema {
   return versionWithId(store, request.id, request.subjectIn('subject') ?? '')
 }
 
-function usesOfId(store: Store, request: RegistryRequest): StoredSchema[] {
-  const { id, subject } = ofId(store, request)
+function usesOfId(store: RegistryStore, request: RegistryRequest): StoredSchema[] {
+  const { id, subject } = versionOfId(store, request)
   return inContextOf(store, subject, store.state.withId(id)).filter(
     ({ deleted }) => !deleted || withDeleted(request),
   )
@@ -213,7 +215,7 @@ function usesOfId(store: Store, request: RegistryRequest): StoredSchema[] {
 
 /** Returns the versions of each subject that the query's `subjectPrefix` selects. */
 function listed(
-  { state }: Store,
+  { state }: RegistryStore,
   request: RegistryRequest,
   defaultPrefix: string,
 ): StoredSchema[][] {
@@ -246,7 +248,7 @@ function versionBody(stored: StoredSchema): StoredSchema & { readonly guid: stri
  * asks for.
  */
 async function formatted(
-  store: Store,
+  store: RegistryStore,
   request: RegistryRequest,
   stored: StoredSchema,
 ): Promise<StoredSchema> {
@@ -258,7 +260,7 @@ async function formatted(
 }
 
 async function compatibility(
-  store: Store,
+  store: RegistryStore,
   request: RegistryRequest,
   versions: readonly StoredSchema[],
 ): Promise<object> {
@@ -271,7 +273,7 @@ async function compatibility(
       request.flag('normalize'),
     )
     await validateCandidate(store, candidate)
-    const { messages } = await judge(store, candidate, versions)
+    const { messages } = await checkCompatibility(store, candidate, versions)
     return { is_compatible: messages.length === 0, messages: isVerbose ? messages : undefined }
   } catch (error) {
     // As in Confluent's registry, the messages also explain an invalid schema.

@@ -8,7 +8,7 @@ import { isRecord } from '../../schema-types/is-record.ts'
 import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
 import { COMPATIBILITY_LEVELS } from './options.ts'
-import type { Decision, Store } from './store.ts'
+import type { WriteDecision, RegistryStore } from './store.ts'
 
 /**
  * The context whose settings apply to all contexts. As in Confluent's registry, the "global"
@@ -28,7 +28,11 @@ const UNSUPPORTED_CONFIGS = [
 ]
 
 /** The config or mode that applies to a subject. */
-export function settingOf({ state, setup }: Store, type: SettingType, subject: string): Setting {
+export function settingOf(
+  { state, setup }: RegistryStore,
+  type: SettingType,
+  subject: string,
+): Setting {
   if (type === 'MODE' && setup.readOnly) return { mode: 'READONLY' }
   const layers = [ALL_CONTEXTS, contextOf(subject), subject].map((each) =>
     state.settings[type].get(each),
@@ -42,7 +46,7 @@ export function settingOf({ state, setup }: Store, type: SettingType, subject: s
 }
 
 export function getSetting(
-  store: Store,
+  store: RegistryStore,
   type: SettingType,
   subject: string,
   defaultsToGlobal: boolean,
@@ -58,7 +62,7 @@ export function getSetting(
  * Returns the subject's mode.
  * @throws RegistryError if that mode forbids changes
  */
-export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRITE' {
+export function writableMode(store: RegistryStore, subject: string): 'IMPORT' | 'READWRITE' {
   const { mode } = settingOf(store, 'MODE', subject)
   if (mode === 'READWRITE' || mode === 'IMPORT') return mode
   throw new RegistryError(
@@ -68,7 +72,7 @@ export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRI
   )
 }
 
-export function putConfig(store: Store, subject: string, body: Setting): Decision {
+export function putConfig(store: RegistryStore, subject: string, body: Setting): WriteDecision {
   const { compatibility: given, normalize, validateNewSchemas: validates } = body
   const compatibility =
     given === undefined ? given : choice(given, COMPATIBILITY_LEVELS, 'invalidLevel')
@@ -92,7 +96,12 @@ export function putConfig(store: Store, subject: string, body: Setting): Decisio
   }
 }
 
-export function putMode(store: Store, subject: string, body: Setting, isForced: boolean): Decision {
+export function putMode(
+  store: RegistryStore,
+  subject: string,
+  body: Setting,
+  isForced: boolean,
+): WriteDecision {
   const mode = choice(body['mode'], MODES, 'invalidMode')
   if (mode === 'IMPORT' && !isForced && settingOf(store, 'MODE', subject)['mode'] !== mode) {
     const isCovered = (each: string): boolean =>
@@ -115,11 +124,11 @@ export function putMode(store: Store, subject: string, body: Setting, isForced: 
  * @param isRecursive whether the settings of a context's subjects are deleted with its own
  */
 export function deleteSetting(
-  store: Store,
+  store: RegistryStore,
   type: SettingType,
   subject: string,
   isRecursive = false,
-): Decision {
+): WriteDecision {
   if (!isRecursive && !hasSetting(store, type, subject))
     throw new RegistryError('noSubject', `Subject '${subject}' not found.`)
   if (type === 'CONFIG') writableMode(store, subject)
@@ -150,7 +159,7 @@ export function hasContent(value: unknown): boolean {
     : Boolean(value)
 }
 
-function hasSetting({ state }: Store, type: SettingType, subject: string): boolean {
+function hasSetting({ state }: RegistryStore, type: SettingType, subject: string): boolean {
   return subject === '' || subject === ALL_CONTEXTS || state.settings[type].has(subject)
 }
 

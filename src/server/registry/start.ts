@@ -13,7 +13,7 @@ import { storedVerifiers } from '../security/stored-verifiers.ts'
 import type { TestTarget } from '../testing/test-target.ts'
 import { type BrokerCalls, connect, type RegistryCalls, type RegistrySetup } from './calls.ts'
 import { registryConnections } from './options.ts'
-import { SchemasTopic } from './topic.ts'
+import { RegistryTopic } from './topic.ts'
 
 export interface RunningRegistry {
   readonly url: string
@@ -22,7 +22,7 @@ export interface RunningRegistry {
   close(): Promise<void>
 }
 
-export interface RegistryStart extends Pick<
+export interface RegistryStartOptions extends Pick<
   BrokerOptions,
   'advertised' | 'host' | 'onTaskFailure' | 'readOnly' | 'sasl' | 'schemaRegistry' | 'tls'
 > {
@@ -43,10 +43,10 @@ export interface RegistryStart extends Pick<
 export async function startRegistry(
   target: TestTarget,
   own: Pick<RegistrySetup, 'compatibility' | 'port'>,
-  options: RegistryStart,
+  options: RegistryStartOptions,
 ): Promise<RunningRegistry> {
   const { host = DEFAULT_HOST, readOnly = false, sasl, tls, snapshot } = options
-  const topic = new SchemasTopic(target, readOnly)
+  const topic = new RegistryTopic(target, readOnly)
   const setup: RegistrySetup = {
     ...own,
     host,
@@ -89,8 +89,8 @@ export async function startRegistry(
 
 function brokerCalls(
   target: TestTarget,
-  topic: SchemasTopic,
-  { sasl, onTaskFailure, onLog = emitWarning }: RegistryStart,
+  topic: RegistryTopic,
+  { sasl, onTaskFailure, onLog = emitWarning }: RegistryStartOptions,
 ): BrokerCalls {
   // No client sees a salt of these users, so the secret need not be persistent.
   const users = authenticationOf({ sasl }, 0, () => ({

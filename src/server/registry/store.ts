@@ -11,7 +11,7 @@ import { RegistryError } from './errors.ts'
 /**
  * The result of a request, and the changes that must be written to `_schemas` before it is sent.
  */
-export interface Decision<Result = unknown> {
+export interface WriteDecision<Result = unknown> {
   readonly result: Result
   readonly changes?: readonly SchemasChange[]
 }
@@ -20,7 +20,7 @@ export interface Decision<Result = unknown> {
  * The schema registry's state, which follows the topic `_schemas`. The state changes only through
  * records that were read from that topic: a write appends its records, and then reads them back.
  */
-export class Store {
+export class RegistryStore {
   readonly setup: RegistrySetup
   state = new SchemaState()
   /** The reason why the state may lack schemas; undefined if `_schemas` was read without damage. */
@@ -59,7 +59,9 @@ export class Store {
    * Runs one write at a time. `decide` sees all records before its own, and the promise resolves
    * when its changes are committed.
    */
-  write<Result>(decide: () => Decision<Result> | Promise<Decision<Result>>): Promise<Result> {
+  write<Result>(
+    decide: () => WriteDecision<Result> | Promise<WriteDecision<Result>>,
+  ): Promise<Result> {
     if (this.setup.readOnly)
       throw new RegistryError(
         'notPermitted',
@@ -96,22 +98,22 @@ export class Store {
       // under way do not see it.
       let [state, position] = [this.state, this.#position]
       for (;;) {
-        const piece = await this.#broker.read(position).catch(messageOf)
-        if (typeof piece === 'string') return piece
+        const chunk = await this.#broker.read(position).catch(messageOf)
+        if (typeof chunk === 'string') return chunk
         if (
-          piece.position.history !== position.history ||
-          piece.position.offset < position.offset
+          chunk.position.history !== position.history ||
+          chunk.position.offset < position.offset
         ) {
           state = new SchemaState()
           this.damage = undefined
           this.#hasReachedEnd = false
         }
-        await this.#apply(piece, state)
-        position = piece.position
-        if (piece.isLast) this.state = state
+        await this.#apply(chunk, state)
+        position = chunk.position
+        if (chunk.isLast) this.state = state
         if (state === this.state) this.#position = position
-        this.#hasReachedEnd ||= piece.isLast
-        if (piece.isLast) return undefined
+        this.#hasReachedEnd ||= chunk.isLast
+        if (chunk.isLast) return undefined
       }
     }))
   }

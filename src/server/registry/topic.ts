@@ -11,15 +11,15 @@ import type { SchemasRecord } from '../../internal-topics/schemas/records.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { Log } from '../../storage/index.ts'
 import { LANES } from '../scheduling/lanes.ts'
-import { notedEnds } from '../start/plan.ts'
+import { checkpointedEnds } from '../start/plan.ts'
 import { seed } from '../testing/seed.ts'
-import { findLeader, type TestTarget, waitFor } from '../testing/test-target.ts'
+import { findLeaderReplica, type TestTarget, waitFor } from '../testing/test-target.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import type { CommittedBatches, TopicPosition } from './calls.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The size after which one read stops at the next batch boundary. */
-const PIECE_BYTES = 128 * 1024
+const CHUNK_BYTES = 128 * 1024
 /** How long a write waits for a leader, and then for the replicas. */
 const WRITE_TIMEOUT_MS = 10_000
 
@@ -27,7 +27,7 @@ const WRITE_TIMEOUT_MS = 10_000
  * Accesses `_schemas` at the broker that leads it. `BrokerCalls` (server/registry/calls.ts)
  * describes the methods.
  */
-export class SchemasTopic {
+export class RegistryTopic {
   readonly #target: TestTarget
   readonly #readOnly: boolean
 
@@ -48,7 +48,7 @@ export class SchemasTopic {
         advice`${kafkats('verify')} shows what is wrong with it`,
       )
     if (!this.#readOnly) return this.prepareWrite()
-    if (typeof findLeader(target, SCHEMAS_TOPIC, 0) !== 'string') return
+    if (typeof findLeaderReplica(target, SCHEMAS_TOPIC, 0) !== 'string') return
     throw new InvalidArgumentError(
       `there are no schemas to serve, because the log directory has no ${SCHEMAS_PARTITION}`,
       {
@@ -67,7 +67,7 @@ export class SchemasTopic {
           target.topics.createInSteps({ ...topic, replicationFactor: Math.min(3, brokers.length) }),
         )
       }
-      const leader = findLeader(target, SCHEMAS_TOPIC, 0)
+      const leader = findLeaderReplica(target, SCHEMAS_TOPIC, 0)
       if (typeof leader === 'string') return leader
       // A write that has timed out may still be committed, and its id must be known before the next one is chosen.
       return uncommitted(leader.partition.log) ?? leader.partition.log
@@ -87,17 +87,17 @@ export class SchemasTopic {
     return inLaterTurn(LANES.registry, () => {
       if (!this.#target.image().topics.has(SCHEMAS_TOPIC))
         return { position: { history: '', offset: 0n }, batches: [], isLast: true }
-      const leader = findLeader(this.#target, SCHEMAS_TOPIC, 0)
+      const leader = findLeaderReplica(this.#target, SCHEMAS_TOPIC, 0)
       if (typeof leader === 'string') return leader
       const { log, topicId, leaderEpoch } = leader.partition
       const history = `${topicId} ${leaderEpoch} ${log.logStartOffset}`
       const end = this.#readOnly ? log.logEndOffset : log.highWatermark
-      if (history === from.history && from.offset <= end) return readPiece(log, from, end)
+      if (history === from.history && from.offset <= end) return readChunk(log, from, end)
       const start = { history, offset: log.logStartOffset }
-      if (this.#readOnly) return { damage: missingEnd(log), ...readPiece(log, start, end) }
+      if (this.#readOnly) return { damage: missingEnd(log), ...readChunk(log, start, end) }
       // The high watermark of a new leader may lie before writes that were acknowledged, so the
       // read waits until it has reached the end.
-      return uncommitted(log) ?? readPiece(log, start, end)
+      return uncommitted(log) ?? readChunk(log, start, end)
     })
   }
 
@@ -119,7 +119,7 @@ function uncommitted(log: Log): string | undefined {
     : undefined
 }
 
-function readPiece(
+function readChunk(
   log: Log,
   { history, offset: startOffset }: TopicPosition,
   end: bigint,
@@ -144,7 +144,7 @@ function readPiece(
       // the next read.
       if (offsetAfter(batch) <= startOffset || offsetAfter(batch) > end) continue
       next = offsetAfter(batch)
-      if (bytes >= PIECE_BYTES) return upTo(next)
+      if (bytes >= CHUNK_BYTES) return upTo(next)
     }
     return upTo(end)
   } catch (error) {
@@ -165,7 +165,7 @@ function missingEnd({ dir, fs, logEndOffset, segments }: Log): string | undefine
   const batch =
     last && logEndOffset > last.baseOffset ? last.translateOffset(logEndOffset - 1n) : undefined
   const hasRest = (batch ? batch.position + batch.sizeInBytes : 0) < (last?.size ?? 0)
-  const isShort = logEndOffset < (notedEnds(dirname(dir), fs).get(SCHEMAS_PARTITION) ?? 0n)
+  const isShort = logEndOffset < (checkpointedEnds(dirname(dir), fs).get(SCHEMAS_PARTITION) ?? 0n)
   return hasRest || isShort
     ? `the records from offset ${logEndOffset} on cannot be read`
     : undefined

@@ -53,7 +53,7 @@ export function* attemptedInSteps<Result, Outcome = ApiError>(
   }
 }
 
-export function isRefusal({ errorCode }: ApiError): boolean {
+export function isApiFailure({ errorCode }: ApiError): boolean {
   return errorCode !== ERROR_CODES.NONE
 }
 

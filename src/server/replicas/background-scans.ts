@@ -41,12 +41,15 @@ export class BackgroundScans {
    * Whether a log's producer state and last stable offset are available without a long scan. If
    * not, the scan is started.
    */
-  hasProducers(log: Log): boolean {
+  hasProducerState(log: Log): boolean {
     const { unreplayedOffsets } = log
     if (unreplayedOffsets === 0n) return true
     // Without a snapshot the replay begins at the log start, which may lie deep in a segment.
-    if (!this.#reaches(log, log.logStartOffset)) return false
-    if (unreplayedOffsets <= OFFSETS_AT_ONCE && isShort(log.loadProducerState(), REPLAY_STEPS))
+    if (!this.#canLocate(log, log.logStartOffset)) return false
+    if (
+      unreplayedOffsets <= OFFSETS_AT_ONCE &&
+      finishesQuickly(log.loadProducerState(), REPLAY_STEPS)
+    )
       return true
     this.#begin(log, log.loadProducerState())
     return false
@@ -57,12 +60,12 @@ export class BackgroundScans {
    * scan is started.
    */
   canRead(log: Log, offset: bigint, isolation: Isolation): boolean {
-    if (!this.hasProducers(log)) return false
+    if (!this.hasProducerState(log)) return false
     return (
-      this.#reaches(log, offset) &&
-      this.#reaches(log, log.highWatermark) &&
+      this.#canLocate(log, offset) &&
+      this.#canLocate(log, log.highWatermark) &&
       (isolation !== 'read_committed' ||
-        (this.#reaches(log, log.lastStableOffset) && this.#hasAborts(log)))
+        (this.#canLocate(log, log.lastStableOffset) && this.#canListAborts(log)))
     )
   }
 
@@ -70,11 +73,11 @@ export class BackgroundScans {
    * Whether aborted transactions can be listed without a long scan. After a long transaction, a
    * search goes through the indexes of all segments that follow.
    */
-  #hasAborts(log: Log): boolean {
+  #canListAborts(log: Log): boolean {
     if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
     // A log in a bucket is not surveyed, so that only the indexes that a read needs are fetched.
     if (hasMounts(log.fs)) return true
-    if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
+    if (!finishesQuickly(this.#survey(log))) this.#begin(log, this.#survey(log))
     return this.#surveyed.has(log)
   }
 
@@ -82,7 +85,7 @@ export class BackgroundScans {
     let count = 0
     for (const segment of log.segments) {
       try {
-        yield* segment.txnIndex.survey()
+        yield* segment.txnIndex.summarizeAll()
         count += segment.txnIndex.entries + ENTRIES_PER_SEGMENT
       } catch (error) {
         // The error is ignored here, because a fetch that needs this index reports the same damage.
@@ -98,10 +101,10 @@ export class BackgroundScans {
   /**
    * Whether the batch at an offset can be found without a long scan. If not, the scan is started.
    */
-  #reaches(log: Log, offset: bigint): boolean {
+  #canLocate(log: Log, offset: bigint): boolean {
     if (offset >= log.logEndOffset) return true
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
-    if (segment === undefined || isShort(segment.approach(offset))) return true
+    if (segment === undefined || finishesQuickly(segment.approach(offset))) return true
     this.#begin(
       log,
       withoutBlocking(() => walkPast(segment, offset, log.logEndOffset)),
@@ -173,7 +176,7 @@ function* walkPast(segment: Log['segments'][number], offset: bigint, end: bigint
  * Runs a scan for at most `steps` steps, and returns whether it has ended or failed by then. A
  * longer scan is abandoned.
  */
-function isShort(walk: Steps<void>, steps = 2): boolean {
+function finishesQuickly(walk: Steps<void>, steps = 2): boolean {
   try {
     for (let step = 0; step < steps; step++) if (walk.next().done === true) return true
     return false

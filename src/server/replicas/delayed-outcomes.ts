@@ -50,14 +50,14 @@ export function whenAllHaveOutcomes<T>(
   // A large request waits as several operations, each of which listens to the signal.
   if (options.hurry !== undefined) setMaxListeners(0, options.hurry)
   const watchInSteps = function* (): Steps<Promise<readonly T[]>> {
-    const pieces: Promise<readonly T[]>[] = []
+    const chunks: Promise<readonly T[]>[] = []
     for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {
-      const piece = watch(awaited.slice(from, from + MANY_ELEMENTS))
-      piece.catch(() => undefined) // The failure is thrown below, some turns later.
-      pieces.push(piece)
+      const chunk = watch(awaited.slice(from, from + MANY_ELEMENTS))
+      chunk.catch(() => undefined) // The failure is thrown below, some turns later.
+      chunks.push(chunk)
       yield
     }
-    return Promise.all(pieces).then((outcomes) => outcomes.flat())
+    return Promise.all(chunks).then((outcomes) => outcomes.flat())
   }
   return Promise.resolve(runSteps(LANES.outcomes, watchInSteps()))
 }

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import { performance } from '../../base/platform/timers.ts'
-import { isWide } from '../long-names.ts'
+import { isTwoByteString } from '../long-names.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
@@ -31,7 +31,7 @@ export interface FetchOutcome {
   /** Whether the result has a diverging epoch. */
   readonly isDiverging: boolean
   /** Whether the result names another replica to read from. */
-  readonly isElsewhere?: boolean | undefined
+  readonly hasPreferredReplica?: boolean | undefined
 }
 
 export interface FetchSessionRequest {
@@ -123,7 +123,7 @@ class FetchSession {
 export class FetchSessionCache {
   readonly #slots: number
   readonly #maxPartitions: number
-  readonly #maxOwnPartitions: number
+  readonly #maxSessionPartitions: number
   readonly #now: () => number
   readonly #sessions = new Map<number, FetchSession>()
   #partitionCount = 0
@@ -136,12 +136,12 @@ export class FetchSessionCache {
      * The most partitions of one session, all of which each of its fetches visits. It is no more
      * than a full fetch can name.
      */
-    readonly maxOwnPartitions: number
+    readonly maxSessionPartitions: number
     readonly now?: () => number
   }) {
     this.#slots = options.slots
     this.#maxPartitions = options.maxPartitions
-    this.#maxOwnPartitions = options.maxOwnPartitions
+    this.#maxSessionPartitions = options.maxSessionPartitions
     this.#now = options.now ?? (() => performance.now())
   }
 
@@ -174,13 +174,17 @@ export class FetchSessionCache {
     return {
       targets,
       sessionId: NO_SESSION,
-      answeredBy: () => placesOf(targets),
+      answeredBy: () => indexesOf(targets),
       conclude: (outcomes) => {
-        const answered = placesOf(targets)
+        const answered = indexesOf(targets)
         // No session is created if most partitions fail, usually because they do not exist. The
         // client's next fetch is then a full one again.
         const failed = outcomes.reduce((count, { errorCode }) => count + Number(errorCode !== 0), 0)
-        if (targets.length === 0 || failed > targets.length / 2 || targets.some(isImpossible)) {
+        if (
+          targets.length === 0 ||
+          failed > targets.length / 2 ||
+          targets.some(hasImpossibleName)
+        ) {
           return { sessionId: NO_SESSION, answered }
         }
         const partitions = new ChurnedMap<string, CachedPartition>()
@@ -204,7 +208,7 @@ export class FetchSessionCache {
       this.#delete(session.id)
       return 'FETCH_SESSION_ID_NOT_FOUND'
     }
-    if (request.targets.some(isImpossible)) return end()
+    if (request.targets.some(hasImpossibleName)) return end()
     const { partitions } = session
     const countBefore = partitions.size
     for (const target of request.targets) {
@@ -217,7 +221,7 @@ export class FetchSessionCache {
       }
     }
     for (const forgotten of request.forgotten) {
-      if (!isImpossible(forgotten)) partitions.delete(keyOf(forgotten))
+      if (!hasImpossibleName(forgotten)) partitions.delete(keyOf(forgotten))
     }
     this.#partitionCount += partitions.size - countBefore
     if (partitions.size === 0) {
@@ -225,7 +229,7 @@ export class FetchSessionCache {
       return sessionless({ ...request, targets: [] })
     }
     const isTooLarge =
-      this.#partitionCount > this.#maxPartitions || partitions.size > this.#maxOwnPartitions
+      this.#partitionCount > this.#maxPartitions || partitions.size > this.#maxSessionPartitions
     if (isTooLarge) return end()
     session.epoch = session.epoch === MAX_INT32 ? 1 : session.epoch + 1
     session.usedMs = this.#now()
@@ -236,13 +240,13 @@ export class FetchSessionCache {
       answeredBy: (outcomes) =>
         outcomes.flatMap((outcome, i) => {
           const partition = cached[i]
-          return partition !== undefined && isNews(partition, outcome) ? [i] : []
+          return partition !== undefined && mustInclude(partition, outcome) ? [i] : []
         }),
       conclude: (outcomes) => {
         const answered: number[] = []
         for (const [i, partition] of cached.entries()) {
           const outcome = outcomes[i]
-          if (outcome === undefined || !take(partition, outcome)) continue
+          if (outcome === undefined || !recordOutcome(partition, outcome)) continue
           answered.push(i)
           const key = keyOf(partition.target)
           // Another connection may have changed the session meanwhile.
@@ -307,7 +311,7 @@ export function fetchSessionsOf(config: BrokerConfig): FetchSessionCache {
   return new FetchSessionCache({
     slots: config.number('max.incremental.fetch.session.cache.slots'),
     maxPartitions: config.number('kafkats.max.fetch.partitions'),
-    maxOwnPartitions: config.number('kafkats.max.request.partitions'),
+    maxSessionPartitions: config.number('kafkats.max.request.partitions'),
   })
 }
 
@@ -315,8 +319,8 @@ function sessionless({ targets }: FetchSessionRequest): FetchContext {
   return {
     targets,
     sessionId: NO_SESSION,
-    answeredBy: () => placesOf(targets),
-    conclude: () => ({ sessionId: NO_SESSION, answered: placesOf(targets) }),
+    answeredBy: () => indexesOf(targets),
+    conclude: () => ({ sessionId: NO_SESSION, answered: indexesOf(targets) }),
   }
 }
 
@@ -324,30 +328,30 @@ function sessionless({ targets }: FetchSessionRequest): FetchContext {
  * Returns the indexes of all targets. It avoids `keys()`, whose iterator would allocate an object
  * for each.
  */
-function placesOf(targets: readonly FetchTarget[]): number[] {
+function indexesOf(targets: readonly FetchTarget[]): number[] {
   return targets.map((_, place) => place)
 }
 
 /**
  * Stores an outcome in the session, and returns whether the response must include the partition.
  */
-function take(partition: CachedPartition, outcome: FetchOutcome): boolean {
+function recordOutcome(partition: CachedPartition, outcome: FetchOutcome): boolean {
   const { highWatermark, logStartOffset, errorCode } = outcome
-  const mustRespond = isNews(partition, outcome)
+  const mustRespond = mustInclude(partition, outcome)
   partition.highWatermark = errorCode === 0 ? highWatermark : -1n
   partition.logStartOffset = logStartOffset
   return mustRespond
 }
 
 /** Whether an incremental response must include the partition. */
-function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
+function mustInclude(partition: CachedPartition, outcome: FetchOutcome): boolean {
   return (
     outcome.recordsBytes > 0 ||
     partition.highWatermark !== outcome.highWatermark ||
     partition.logStartOffset !== outcome.logStartOffset ||
     outcome.errorCode !== 0 ||
     outcome.isDiverging ||
-    outcome.isElsewhere === true
+    outcome.hasPreferredReplica === true
   )
 }
 
@@ -355,8 +359,8 @@ function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
  * Whether no topic can have this name, because it is too long or needs two bytes a character in
  * memory. Such a name is kept out of sessions, whose memory limit counts only partitions.
  */
-function isImpossible({ topic }: Pick<FetchTarget, 'topic'>): boolean {
-  return topic.length > MAX_TOPIC_NAME_LENGTH || isWide(topic)
+function hasImpossibleName({ topic }: Pick<FetchTarget, 'topic'>): boolean {
+  return topic.length > MAX_TOPIC_NAME_LENGTH || isTwoByteString(topic)
 }
 
 function keyOf(target: Pick<FetchTarget, 'topic' | 'topicId' | 'partition'>): string {

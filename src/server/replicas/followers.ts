@@ -20,14 +20,14 @@ export interface Followers {
   /** The leader epoch in which this node leads. The metadata may have a later one already. */
   readonly leaderEpoch: number
   /** Whether the partition has as many in-sync replicas as `min.insync.replicas` asks for. */
-  readonly areEnough: boolean
+  readonly hasMinIsr: boolean
   /** Whether an in-sync follower has not caught up for two seconds. */
-  readonly isOneBehind: boolean
+  readonly hasLaggingFollower: boolean
   /**
    * Whether the high watermark is known to be as high as that of the previous leader. It is false
    * for a while after an election.
    */
-  readonly knowHighWatermark: boolean
+  readonly isHighWatermarkKnown: boolean
   /**
    * The lowest log start offset of the live replicas. The records below it are deleted on all of
    * them.
@@ -44,7 +44,7 @@ export interface Followers {
    * Returns the follower that a consumer in this rack should read from; undefined if it should read
    * from the leader.
    */
-  nearestTo(rackId: string, fetchOffset: bigint): number | undefined
+  preferredReadReplica(rackId: string, fetchOffset: bigint): number | undefined
   /**
    * Records the position of a follower's fetch.
    * @returns the error with which the fetch is refused, or undefined

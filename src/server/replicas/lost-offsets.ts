@@ -21,9 +21,9 @@ interface Loss {
  * such as those of a missing segment file. A range of a log is checked for losses only when a fetch
  * first finds no batch there, so that the broker's start need not read more of the logs.
  */
-export class LostOffsets {
+export class LostOffsetGuard {
   readonly #lossesIn: (log: Log) => (range: Range) => readonly Loss[]
-  readonly #judged = memoized<Log, Map<string, readonly Loss[]>>(() => new Map())
+  readonly #checkedRanges = memoized<Log, Map<string, readonly Loss[]>>(() => new Map())
   readonly #reported = new Set<Loss>()
   readonly #onRefused: (partition: string, error: KafkatsError) => void
 
@@ -74,10 +74,10 @@ export class LostOffsets {
   }
 
   #within(log: Log, range: Range): readonly Loss[] {
-    const judged = this.#judged(log)
+    const checkedRanges = this.#checkedRanges(log)
     const key = `${range.from} ${range.to}`
-    const losses = judged.get(key) ?? this.#lossesIn(log)(range)
-    judged.set(key, losses)
+    const losses = checkedRanges.get(key) ?? this.#lossesIn(log)(range)
+    checkedRanges.set(key, losses)
     return losses
   }
 }

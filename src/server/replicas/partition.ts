@@ -38,7 +38,7 @@ const keys = new WeakMap<TopicImage, string[]>()
  * Returns the {@link partitionKey} of an existing partition from a cache. A map finds a string
  * several times faster if it has seen the same string object before.
  */
-export function keyIn(topic: TopicImage, partition: number): string {
+export function cachedPartitionKey(topic: TopicImage, partition: number): string {
   let known = keys.get(topic)
   if (known === undefined) keys.set(topic, (known = new Array<string>(topic.partitions.length)))
   return (known[partition] ??= partitionKey(topic.name, partition))

@@ -23,7 +23,7 @@ interface Checked {
  * which shows a removal or a truncation, and not the path. A move loses nothing, and may be
  * detected a second later.
  */
-export class PlacementChecks {
+export class ActiveSegmentChecks {
   readonly #checked = new WeakMap<Log, Checked>()
   #turn = 0
   #isInTurn = false

@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
-import { type BrokerLogs, type Log, parsePartitionFolder } from '../../storage/index.ts'
+import { type BrokerLogs, type Log, parsePartitionDir } from '../../storage/index.ts'
 import { isInternalTopic } from './partition.ts'
 import type { ProducedBatch } from './produce-records.ts'
 
@@ -135,7 +135,7 @@ export class ProducerLimit {
 }
 
 function isOfCoordinator({ dir }: Log): boolean {
-  return isInternalTopic(parsePartitionFolder(basename(dir))?.topic ?? '')
+  return isInternalTopic(parsePartitionDir(basename(dir))?.topic ?? '')
 }
 
 function isNew(log: Log, producerId: bigint): boolean {

@@ -6,10 +6,10 @@ import { AppendBudget } from '../memory/append-budget.ts'
 import { errorNameOf } from './api-error.ts'
 import { type BatchLimits, looksQuick, quickLimits, slowLimits } from './client-batches.ts'
 import type { Partition } from './partition.ts'
-import { PlacementChecks } from './placement-checks.ts'
+import { ActiveSegmentChecks } from './placement-checks.ts'
 
 /** The outcome of an append to one partition. */
-export interface AppendResult {
+export interface PartitionAppendResult {
   readonly errorCode: number
   readonly baseOffset: bigint
   /** The offset after the batch's last record. Only a successful append has it. */
@@ -37,7 +37,10 @@ export interface ClientAppendOptions extends AppendOptions {
  * - a function, if the batch is too expensive to validate on the event loop. Nothing has been
  *   appended, and calling the function does so with the help of a worker thread.
  */
-export type ClientAppend = AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>)
+export type ClientAppend =
+  | PartitionAppendResult
+  | Promise<PartitionAppendResult>
+  | (() => Promise<PartitionAppendResult>)
 
 /**
  * The appender's callbacks into the replica manager. A `Partition` is a snapshot, which may be
@@ -58,7 +61,7 @@ export interface AppendHost {
 class NoLongerLed extends Error {}
 
 /** The result for a batch that was rejected before it reached the log. */
-export function rejected(error: ErrorName): AppendResult {
+export function rejected(error: ErrorName): PartitionAppendResult {
   return {
     errorCode: ERROR_CODES[error],
     baseOffset: -1n,
@@ -92,16 +95,20 @@ export class ReplicaAppender {
   readonly workers = new BatchWorkers()
   readonly #host: AppendHost
   readonly #budget = new AppendBudget()
-  readonly #placement = new PlacementChecks()
+  readonly #placement = new ActiveSegmentChecks()
 
   constructor(host: AppendHost) {
     this.#host = host
   }
 
   /** Appends one batch synchronously, even if that means waiting for the disk. Coordinators need this. */
-  append(partition: Partition, records: Buffer, options: AppendOptions = {}): AppendResult {
+  append(
+    partition: Partition,
+    records: Buffer,
+    options: AppendOptions = {},
+  ): PartitionAppendResult {
     // A coordinator needs its records on enough replicas, like a producer with acks=all.
-    if (options.origin === 'coordinator' && partition.followers?.areEnough === false)
+    if (options.origin === 'coordinator' && partition.followers?.hasMinIsr === false)
       return NOT_ENOUGH_REPLICAS
     return this.#attempt(partition, () =>
       partition.log.appendAsLeader(records, logAppendOf(partition, options)),
@@ -116,8 +123,8 @@ export class ReplicaAppender {
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
-  ): AppendResult | Promise<AppendResult> {
-    if (partition.followers?.areEnough === false) return NOT_ENOUGH_REPLICAS
+  ): PartitionAppendResult | Promise<PartitionAppendResult> {
+    if (partition.followers?.hasMinIsr === false) return NOT_ENOUGH_REPLICAS
     return this.#appendOnLoop(partition, records, logAppendOf(partition, options))
   }
 
@@ -148,7 +155,7 @@ export class ReplicaAppender {
       const slow = logAppendOf(partition, options, slowLimits(maxBatchBytes))
       const appending = this.#budget.holdPrepared(
         log,
-        this.workers.until(client?.signal, partition.topic),
+        this.workers.forClient(client?.signal, partition.topic),
         (thread) => log.appendPrepared(records, slow, thread, () => this.#beforeWrite(partition)),
       )
       return this.#whenAppended(partition, appending)
@@ -163,7 +170,7 @@ export class ReplicaAppender {
     partition: Partition,
     records: Buffer,
     options: Omit<LogAppend, 'bytes'>,
-  ): AppendResult | Promise<AppendResult> {
+  ): PartitionAppendResult | Promise<PartitionAppendResult> {
     const unwritable = this.#checkWritable(partition)
     if (unwritable !== undefined) return unwritable
     try {
@@ -180,14 +187,17 @@ export class ReplicaAppender {
   }
 
   /** Whatever the outcome of the append, the partition is checked again first: it may have been deleted or lost meanwhile. */
-  #whenAppended(partition: Partition, appending: Promise<AppendInfo>): Promise<AppendResult> {
+  #whenAppended(
+    partition: Partition,
+    appending: Promise<AppendInfo>,
+  ): Promise<PartitionAppendResult> {
     return appending.then(
       (info) => this.#attempt(partition, () => info),
       (error: unknown) => this.#checkWritable(partition) ?? this.#failed(partition, error),
     )
   }
 
-  #attempt(partition: Partition, write: () => AppendInfo): AppendResult {
+  #attempt(partition: Partition, write: () => AppendInfo): PartitionAppendResult {
     try {
       return this.#checkWritable(partition) ?? this.#succeeded(partition, write())
     } catch (error) {
@@ -196,7 +206,7 @@ export class ReplicaAppender {
   }
 
   /** @returns the error result if the partition takes no records at all, and otherwise undefined */
-  #checkWritable(partition: Partition): AppendResult | undefined {
+  #checkWritable(partition: Partition): PartitionAppendResult | undefined {
     const { log, writeFailure } = partition
     if (!this.#host.isLed(partition) || this.#host.isRemoved(partition)) return NOT_LEADER
     if (writeFailure !== undefined) return resultOfError(writeFailure, log.logStartOffset)
@@ -215,7 +225,7 @@ export class ReplicaAppender {
     if (partition.log.isOpen) this.#placement.ensureInPlace(partition.log)
   }
 
-  #succeeded(partition: Partition, info: AppendInfo): AppendResult {
+  #succeeded(partition: Partition, info: AppendInfo): PartitionAppendResult {
     this.#placement.ensureInPlace(partition.log)
     this.#host.onAppended(partition, info)
     return {
@@ -227,7 +237,7 @@ export class ReplicaAppender {
     }
   }
 
-  #failed(partition: Partition, error: unknown): AppendResult {
+  #failed(partition: Partition, error: unknown): PartitionAppendResult {
     if (error instanceof NoLongerLed) return NOT_LEADER
     if (errorNameOf(error) === 'KAFKA_STORAGE_ERROR') this.#host.onStorageError(partition, error)
     return resultOfError(error, partition.log.logStartOffset)
@@ -252,7 +262,7 @@ function logAppendOf(
 }
 
 /** @throws the error itself, unless the engine raised it on purpose */
-function resultOfError(error: unknown, logStartOffset: bigint): AppendResult {
+function resultOfError(error: unknown, logStartOffset: bigint): PartitionAppendResult {
   const name = errorNameOf(error)
   const rejection = error instanceof KafkatsError ? error.rejection : undefined
   // The message of an I/O error has a path, which a client must not learn.

@@ -14,13 +14,13 @@ import { SlowReads } from '../scheduling/slow-reads.ts'
 import { errorNameOf } from './api-error.ts'
 import { BackgroundScans } from './background-scans.ts'
 import type { Followers } from './followers.ts'
-import { keyIn, partitionKey, type Partition } from './partition.ts'
-import type { LostOffsets } from './lost-offsets.ts'
+import { cachedPartitionKey, partitionKey, type Partition } from './partition.ts'
+import type { LostOffsetGuard } from './lost-offsets.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
 import {
   type AppendOptions,
-  type AppendResult,
+  type PartitionAppendResult,
   type ClientAppend,
   type ClientAppendOptions,
   ReplicaAppender,
@@ -76,7 +76,7 @@ export class ReplicaManager {
    * The guard that fails fetches of lost offsets. It is set for a read-only broker, unless the user
    * has accepted its losses.
    */
-  lostOffsets: LostOffsets | undefined
+  lostOffsets: LostOffsetGuard | undefined
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #appender: ReplicaAppender
@@ -122,7 +122,7 @@ export class ReplicaManager {
     const known = image.topics.get(topic)
     const state = known?.partitions[partition]
     if (known === undefined || state === undefined) return 'UNKNOWN_TOPIC_OR_PARTITION'
-    const key = keyIn(known, partition)
+    const key = cachedPartitionKey(known, partition)
     const managed = this.#logs.logs.get(key)
     if (managed === undefined) {
       return this.#logs.offline.has(key) ? 'KAFKA_STORAGE_ERROR' : 'NOT_LEADER_OR_FOLLOWER'
@@ -172,7 +172,7 @@ export class ReplicaManager {
   }
 
   /** See {@link ReplicaAppender.append}. */
-  append(partition: Partition, records: Buffer, options?: AppendOptions): AppendResult {
+  append(partition: Partition, records: Buffer, options?: AppendOptions): PartitionAppendResult {
     return this.#appender.append(partition, records, options)
   }
 
@@ -181,7 +181,7 @@ export class ReplicaManager {
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
-  ): AppendResult | Promise<AppendResult> {
+  ): PartitionAppendResult | Promise<PartitionAppendResult> {
     return this.#appender.appendAndFlush(partition, records, options)
   }
 
@@ -292,7 +292,7 @@ export class ReplicaManager {
   }
 
   /** Compresses and decompresses large batches in worker threads. */
-  get codecs(): BatchCodecs & Pick<BatchWorkers, 'until'> {
+  get codecs(): BatchCodecs & Pick<BatchWorkers, 'forClient'> {
     return this.#appender.workers
   }
 

@@ -60,7 +60,7 @@ export function readLog(request: ReadRequest): ReadResult {
   const preferredReadReplica =
     request.rackId === undefined
       ? undefined
-      : partition.followers?.nearestTo(request.rackId, fetchOffset)
+      : partition.followers?.preferredReadReplica(request.rackId, fetchOffset)
   if (preferredReadReplica !== undefined) return result({ preferredReadReplica })
   if (request.lastFetchedEpoch >= 0) {
     const end = endOffsetForEpoch(partition, request.lastFetchedEpoch)

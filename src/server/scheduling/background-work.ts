@@ -8,7 +8,7 @@ import { runInBackground } from './background.ts'
 
 const MAX_TIMER_MS = 0x7fffffff
 /** The intervals of the tasks that have no setting. */
-const DELETED_FOLDERS_MS = 1000
+const DELETED_DIRS_MS = 1000
 const FAILED_LOGS_MS = 2000
 const SNAPSHOTS_MS = 500
 
@@ -87,9 +87,7 @@ export class BackgroundWork {
       const steps = options.reopenFailed()
       return steps && inSteps(steps)
     })
-    work.#every(DELETED_FOLDERS_MS, 'deleted directories', () =>
-      inSteps(logs.removeDeletedInSteps()),
-    )
+    work.#every(DELETED_DIRS_MS, 'deleted directories', () => inSteps(logs.removeDeletedInSteps()))
     const { snapshots } = options
     work.#snapshots = snapshots
     if (snapshots !== undefined)

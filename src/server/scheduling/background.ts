@@ -40,11 +40,13 @@ export function repeatInBackground(step: () => boolean | Promise<void>): Promise
 }
 
 /** Opens the logs that no request has needed yet. Resolves when all are open or are being closed. */
-export async function openRest(logs: Pick<BrokerLogs, 'openNext' | 'waitingCount'>): Promise<void> {
+export async function openRemainingLogs(
+  logs: Pick<BrokerLogs, 'openNext' | 'waitingCount'>,
+): Promise<void> {
   if (logs.waitingCount > 0) await repeatInBackground(() => logs.openNext())
 }
 
 /** Closes the logs one by one. `LogManager.close` must still be called, to write the checkpoints. */
-export function closeEach(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
+export function closeLogsInBackground(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
   return repeatInBackground(() => logs.closeNext())
 }

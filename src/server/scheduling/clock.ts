@@ -48,7 +48,7 @@ export const STEADY_CLOCK: Clock = {
  * Wraps a clock so that errors thrown by its timers go to `onFailure`. Nothing else would catch
  * them, and they must not end the process.
  */
-export function guarded(clock: Clock, onFailure: (error: unknown) => void): Clock {
+export function withGuardedTimers(clock: Clock, onFailure: (error: unknown) => void): Clock {
   return {
     now: () => clock.now(),
     after: (delayMs, run, lane) =>

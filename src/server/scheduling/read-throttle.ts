@@ -15,7 +15,7 @@ export interface ThrottledSocket {
   /** When the socket was last read. The throttle maintains it. */
   readAtMs: number
   /** Stops reading the socket until `release` is called, or until its owner resumes it. */
-  readonly hold: () => void
+  readonly suspend: () => void
   readonly release: () => void
 }
 
@@ -27,7 +27,7 @@ export class ReadThrottle {
   readonly #now: () => number
   readonly #free = new Set<ThrottledSocket>()
   /** The sockets that are not being read, in the order in which they will be released. */
-  readonly #held = new Set<ThrottledSocket>()
+  readonly #suspended = new Set<ThrottledSocket>()
   /** When the first read of this turn happened, if there was one. */
   #turnMs: number | undefined
   #count = 0
@@ -43,7 +43,7 @@ export class ReadThrottle {
 
   delete(socket: ThrottledSocket): void {
     this.#free.delete(socket)
-    this.#held.delete(socket)
+    this.#suspended.delete(socket)
   }
 
   /**
@@ -59,8 +59,8 @@ export class ReadThrottle {
     for (const each of this.#free) {
       if (each.readAtMs >= turnMs - ACTIVE_MS) continue
       this.#free.delete(each)
-      this.#held.add(each)
-      each.hold()
+      this.#suspended.add(each)
+      each.suspend()
     }
   }
 
@@ -73,9 +73,9 @@ export class ReadThrottle {
   readonly #endTurn = (): void => {
     this.#turnMs = undefined
     let left = RELEASED_PER_TURN
-    for (const socket of this.#held) {
+    for (const socket of this.#suspended) {
       if (left-- === 0) return void this.#beginTurn(this.#now())
-      this.#held.delete(socket)
+      this.#suspended.delete(socket)
       this.#free.add(socket)
       socket.release()
     }

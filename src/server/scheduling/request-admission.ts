@@ -15,9 +15,9 @@ import type { ProtocolReader } from '../../protocol/reader.ts'
 import { ElementBudget } from '../memory/element-budget.ts'
 import {
   CLOSE_CONNECTION,
-  type Handle,
+  type HandlerFunction,
   type Reply,
-  type Replying,
+  type ReplyOrPromise,
   type RequestHook,
 } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
@@ -54,7 +54,7 @@ export class RequestAdmission<Request, Response> {
   readonly #api: Api
   readonly #message: Message<Request>
   readonly #cost: RequestCost<Request>
-  readonly #handler: Handle<Request, Response>
+  readonly #handler: HandlerFunction<Request, Response>
   readonly #permits: Semaphore
   readonly #elements = new ElementBudget()
 
@@ -62,7 +62,7 @@ export class RequestAdmission<Request, Response> {
     readonly api: Api
     readonly request: Message<Request>
     readonly cost?: RequestCost<Request>
-    readonly handle: Handle<Request, Response>
+    readonly handle: HandlerFunction<Request, Response>
   }) {
     this.#api = spec.api
     this.#message = spec.request
@@ -79,11 +79,11 @@ export class RequestAdmission<Request, Response> {
     reader: ProtocolReader,
     context: RequestContext,
     onRequest: RequestHook | undefined,
-  ): Replying<Response> {
+  ): ReplyOrPromise<Response> {
     const request = { reader, context, onRequest, maxElements: reader.elementsLeft }
     const body = this.#decodeSome(request)
     const isLarge = this.#chooseLaneBySize(request, body)
-    if (isLarge && context.schedule.lane.isHeld) {
+    if (isLarge && context.schedule.lane.isBlocked) {
       reader.forgetSome()
       return afterAdmission(context, () => this.#continue(request, this.#decodeSome(request)))
     }
@@ -110,7 +110,7 @@ export class RequestAdmission<Request, Response> {
         schedule.moveTo(requestLane(this.#api.key, impliedBytes))
     } else if (implied > 0) {
       // This request finishes in one step, so only the connection's next one can take another lane.
-      context.connection.history.implies(impliedBytes)
+      context.connection.history.setMinResponseBytes(impliedBytes)
     }
     const isLarge =
       this.#cost.mayListMuch !== true &&
@@ -119,7 +119,7 @@ export class RequestAdmission<Request, Response> {
     return isLarge
   }
 
-  #continue(request: Undecoded, body: Request | undefined): Replying<Response> {
+  #continue(request: Undecoded, body: Request | undefined): ReplyOrPromise<Response> {
     return body === undefined ? this.#decodeWithPermit(request) : this.#decoded(request, body)
   }
 
@@ -173,7 +173,7 @@ export class RequestAdmission<Request, Response> {
   #decoded(
     { reader, context, onRequest, maxElements }: Undecoded,
     body: Request,
-  ): Replying<Response> {
+  ): ReplyOrPromise<Response> {
     const { schedule } = context
     const { lane } = schedule
     const elements = maxElements - reader.elementsLeft
@@ -188,7 +188,7 @@ export class RequestAdmission<Request, Response> {
       : reply
   }
 
-  #start(body: Request, elements: number, context: RequestContext): Replying<Response> {
+  #start(body: Request, elements: number, context: RequestContext): ReplyOrPromise<Response> {
     if (this.#chooseLaneByCost(body, elements, context))
       return afterAdmission(context, () => this.#handle(body, context))
     if (elements > MANY_ELEMENTS)
@@ -222,7 +222,7 @@ export class RequestAdmission<Request, Response> {
     return moveTo(isLarge ? longRequestLane(this.#api) : requestLane(this.#api.key, bytes))
   }
 
-  #handle(body: Request, context: RequestContext): Replying<Response> {
+  #handle(body: Request, context: RequestContext): ReplyOrPromise<Response> {
     const handled = this.#handler(body, context)
     return isSteps(handled) ? context.schedule.run<Reply<Response>>(handled) : handled
   }
@@ -231,7 +231,7 @@ export class RequestAdmission<Request, Response> {
 /** Queues the request in its lane as a new one, and runs `work` when it is admitted, unless its client has gone. */
 async function afterAdmission<Response>(
   { schedule, connection }: RequestContext,
-  work: () => Replying<Response>,
+  work: () => ReplyOrPromise<Response>,
 ): Promise<Reply<Response>> {
   await new Promise<void>((resolve) => schedule.lane.admit(resolve, connection.signal))
   return connection.isClosed ? CLOSE_CONNECTION : work()

@@ -1,6 +1,6 @@
 import { performance } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import type { Standing } from '../memory/request-memory-pool.ts'
+import type { ConnectionStanding } from '../memory/request-memory-pool.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from './lanes.ts'
 
@@ -51,7 +51,7 @@ export class RequestHistory {
    * @param nextKeys the API keys of the pipelined frames. If any of them may write, nothing is
    *   dropped.
    */
-  isGivenUp(nextKeys: readonly number[]): boolean {
+  hasClientGivenUp(nextKeys: readonly number[]): boolean {
     const waitedMs = performance.now() - (this.#querySince ?? Infinity)
     return waitedMs > PATIENCE_MS && nextKeys.every((key) => QUERIES.has(key))
   }
@@ -69,7 +69,7 @@ export class RequestHistory {
    * Returns the connection's standing for an API, from which the request memory pool decides which
    * reserve the next frame may use.
    */
-  standingOf(apiKey: number): Standing {
+  standingOf(apiKey: number): ConnectionStanding {
     if (apiKey === APIS.Produce.key && performance.now() < this.#slowUntil) return 'slow'
     return this.#responseBytes.has(apiKey) ? 'known' : 'new'
   }
@@ -87,7 +87,7 @@ export class RequestHistory {
   }
 
   /** Makes the response to the request in progress count as at least `bytes` long. */
-  implies(bytes: number): void {
+  setMinResponseBytes(bytes: number): void {
     this.#impliedBytes = bytes
   }
 

@@ -8,23 +8,23 @@ import { isLoopback } from '../../base/platform/loopback.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DEFAULT_HOST } from '../listen.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import { STANDARD_AUTHORIZER } from './authorizer.ts'
 import { findUnenforced } from './unenforced-configs.ts'
 
-const EVERY_ADDRESS: readonly string[] = ['0.0.0.0', '::', '']
+const WILDCARD_ADDRESSES: readonly string[] = ['0.0.0.0', '::', '']
 
 /**
  * Whether a host is the wildcard that binds all addresses of this machine. No client can connect to
  * such an address.
  */
-export function isEveryAddress(host: string): boolean {
-  return EVERY_ADDRESS.includes(host)
+export function isWildcardAddress(host: string): boolean {
+  return WILDCARD_ADDRESSES.includes(host)
 }
 
 export interface AccessOptions extends Pick<BrokerOptions, 'allowAnonymous'> {
   /** The configs in a config file that the broker does not support. */
-  readonly unservedConfig?: ReadonlyMap<string, string> | undefined
+  readonly unsupportedConfig?: ReadonlyMap<string, string> | undefined
 }
 
 /** The access settings in the metadata log. */
@@ -41,9 +41,9 @@ export interface StoredAccess {
  * @throws InvalidArgumentError, InvalidConfigError
  */
 export function checkAccess(
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   config: BrokerConfig,
-  { allowAnonymous = false, unservedConfig }: AccessOptions,
+  { allowAnonymous = false, unsupportedConfig }: AccessOptions,
   { configs, aclCount = 0 }: StoredAccess = {},
 ): void {
   // Stored restrictions are ignored on loopback without SASL, because a user who can read the files
@@ -54,7 +54,7 @@ export function checkAccess(
   for (const listener of listeners) {
     const error = findUnenforced([listener], {
       given: config.given,
-      inFile: unservedConfig,
+      inFile: unsupportedConfig,
       stored: isGuarded || listener.tls !== undefined ? configs : undefined,
     })
     if (error !== undefined) throw error
@@ -75,8 +75,8 @@ export function checkAccess(
  * wildcard address has an advertised address.
  */
 function checkListener(
-  { name, host = DEFAULT_HOST, advertised, sasl }: NamedListener,
-  all: readonly NamedListener[],
+  { name, host = DEFAULT_HOST, advertised, sasl }: ListenerSpec,
+  all: readonly ListenerSpec[],
   allowAnonymous: boolean,
 ): void {
   const address = host || 'every address'
@@ -92,7 +92,7 @@ function checkListener(
       { hint: `${cure} --allow-anonymous if that is intended` },
     )
   }
-  if (isEveryAddress(host) && advertised === undefined) {
+  if (isWildcardAddress(host) && advertised === undefined) {
     throw new InvalidArgumentError(`clients cannot connect to ${address}`, {
       hint: 'give --advertise HOST:PORT with the address that clients should connect to',
     })

@@ -7,7 +7,7 @@ const WINDOW_MS = 60_000
  * The number of failures of one user name from one address, within a window, after which further
  * attempts are throttled.
  */
-const MAX_OF_NAME = 60
+const MAX_FAILURES_PER_NAME = 60
 /**
  * The interval between throttled attempts. They are delayed and not refused, so that a client which
  * retries an old password takes one turn per attempt, and other clients still get theirs.
@@ -19,7 +19,7 @@ const MAX_WAIT_MS = 10_000
  * The number of failures of one address, within a window, after which all its attempts are refused.
  * That many suggest that it is trying many names.
  */
-const MAX_OF_ADDRESS = 1000
+const MAX_FAILURES_PER_ADDRESS = 1000
 /** The number of windows that each map keeps. The oldest is forgotten first. */
 const MAX_WINDOWS = 10_000
 
@@ -36,8 +36,8 @@ export class AuthenticationAttempts {
   /**
    * The windows by address, and by address and user name, each in the order in which they began.
    */
-  readonly #ofAddresses = new Map<string, Window>()
-  readonly #ofNames = new Map<string, Window>()
+  readonly #byAddress = new Map<string, Window>()
+  readonly #byName = new Map<string, Window>()
 
   constructor(now: () => number = () => performance.now()) {
     this.#now = now
@@ -45,7 +45,7 @@ export class AuthenticationAttempts {
 
   /** Whether the address may still attempt to log in at all. */
   mayTry(address: string): boolean {
-    return (this.#current(this.#ofAddresses, address)?.failures ?? 0) < MAX_OF_ADDRESS
+    return (this.#current(this.#byAddress, address)?.failures ?? 0) < MAX_FAILURES_PER_ADDRESS
   }
 
   /**
@@ -53,8 +53,8 @@ export class AuthenticationAttempts {
    * it. Returns undefined if it is refused.
    */
   waitMs(address: string, name: string): number | undefined {
-    const window = this.#current(this.#ofNames, keyOf(address, name))
-    if (window === undefined || window.failures < MAX_OF_NAME) return 0
+    const window = this.#current(this.#byName, keyOf(address, name))
+    if (window === undefined || window.failures < MAX_FAILURES_PER_NAME) return 0
     const now = this.#now()
     const at = Math.max(now, window.nextMs)
     if (at - now > MAX_WAIT_MS) return undefined
@@ -67,8 +67,8 @@ export class AuthenticationAttempts {
    * address.
    */
   failed(address: string, name = ''): void {
-    if (this.#count(this.#ofNames, keyOf(address, name)) <= MAX_OF_NAME) {
-      this.#count(this.#ofAddresses, address)
+    if (this.#count(this.#byName, keyOf(address, name)) <= MAX_FAILURES_PER_NAME) {
+      this.#count(this.#byAddress, address)
     }
   }
 

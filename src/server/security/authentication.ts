@@ -3,7 +3,7 @@ import { sleep } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { MalformedMessageError } from '../../protocol/malformed-message-error.ts'
-import type { Answer, Connection } from '../network/connection.ts'
+import type { RequestOutcome, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
 import { inLaterTurn } from '../../base/concurrency/run-steps.ts'
@@ -27,7 +27,7 @@ export interface SaslOptions {
    * honoured too.
    * @internal
    */
-  readonly isOfFile?: boolean | undefined
+  readonly isFromFile?: boolean | undefined
 }
 
 /** The largest frame before authentication, as Kafka's `sasl.server.max.receive.size`. */
@@ -42,7 +42,7 @@ const SIZE_BYTES = 4
 /** The largest SASL token. A larger one fails before any work is done. */
 const MAX_TOKEN_BYTES = 16_384
 /** The most characters of a client's text that a log message quotes. */
-const MAX_TOLD_NAME = 64
+const MAX_LOGGED_CHARS = 64
 
 type State =
   | { readonly phase: 'handshake' }
@@ -151,7 +151,7 @@ export class Authentication implements RequestGate {
     frame: Buffer,
     connection: Connection,
     session: ClientSession,
-  ): Promise<Answer> | undefined {
+  ): Promise<RequestOutcome> | undefined {
     const state = this.#stateOf(connection)
     if (state.phase !== 'exchange' || !state.raw) return undefined
     return this.#raw(frame, connection, session)
@@ -185,7 +185,7 @@ export class Authentication implements RequestGate {
         mechanism === 'PLAIN' && this.#plainLacksTls
           ? 'needs TLS, or else --allow-cleartext-passwords (allowCleartextPasswords in a program)'
           : 'is not supported'
-      this.#tell(`the SASL mechanism ${quoted(mechanism)} ${why}`, connection)
+      this.#warn(`the SASL mechanism ${quoted(mechanism)} ${why}`, connection)
       return pause(FAILURE_DELAY_MS).then(() => ERROR_CODES.UNSUPPORTED_SASL_MECHANISM)
     }
     this.#states.set(connection, {
@@ -224,7 +224,7 @@ export class Authentication implements RequestGate {
         return { errorCode: ERROR_CODES.NONE, errorMessage: null, authBytes: step.token }
       case 'failed': {
         const user = step.user === undefined ? '' : ` of user ${quoted(step.user)}`
-        this.#tell(`authentication${user} by ${state.mechanism} failed`, connection)
+        this.#warn(`authentication${user} by ${state.mechanism} failed`, connection)
         await pause(FAILURE_DELAY_MS)
         return {
           errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED,
@@ -280,7 +280,11 @@ export class Authentication implements RequestGate {
     }
   }
 
-  async #raw(token: Buffer, connection: Connection, session: ClientSession): Promise<Answer> {
+  async #raw(
+    token: Buffer,
+    connection: Connection,
+    session: ClientSession,
+  ): Promise<RequestOutcome> {
     const { errorCode, authBytes } = await this.authenticate(token, { connection, session })
     if (errorCode !== ERROR_CODES.NONE) return 'close'
     const size = zeroedBuffer(SIZE_BYTES)
@@ -292,7 +296,7 @@ export class Authentication implements RequestGate {
     return this.#states.get(connection) ?? { phase: 'handshake' }
   }
 
-  #tell(message: string, connection: Connection): void {
+  #warn(message: string, connection: Connection): void {
     this.#onFailure?.(new Error(message), connection)
   }
 }
@@ -312,5 +316,7 @@ function addressOf({ socket }: Connection): string {
 
 /** Quotes and shortens text from an unauthenticated client, for a log message. */
 function quoted(text: string): string {
-  return JSON.stringify(text.length > MAX_TOLD_NAME ? `${text.slice(0, MAX_TOLD_NAME)}…` : text)
+  return JSON.stringify(
+    text.length > MAX_LOGGED_CHARS ? `${text.slice(0, MAX_LOGGED_CHARS)}…` : text,
+  )
 }

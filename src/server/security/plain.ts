@@ -1,4 +1,4 @@
-import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
+import { MAX_USER_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
 /**
  * The server's side of SASL PLAIN, in which the client sends one token with its name and its
@@ -21,7 +21,7 @@ export class PlainExchange implements SaslExchange {
   async step(token: Buffer): Promise<SaslStep> {
     const [authzid = '', user = '', password = '', ...more] = token.toString('utf8').split('\0')
     const isValid =
-      more.length === 0 && user !== '' && user.length <= MAX_NAME_LENGTH && password !== ''
+      more.length === 0 && user !== '' && user.length <= MAX_USER_NAME_LENGTH && password !== ''
     if (!isValid || (authzid !== '' && authzid !== user)) return { kind: 'failed', user }
     return (await this.#isPassword(user, password))
       ? { kind: 'done', token: Buffer.alloc(0), user }

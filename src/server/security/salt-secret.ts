@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { diskFileSystem, leaveToFolderOwner, SALT_SECRET_NAME } from '../../storage/index.ts'
+import { diskFileSystem, leaveToDirOwner, SALT_SECRET_NAME } from '../../storage/index.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
 
@@ -13,8 +13,8 @@ const SECRET_BYTES = 32
  * reveal that the name has no verifier. If the log directory cannot be written, the secret lasts
  * only as long as the process.
  */
-export function saltSecret(root: string, { readOnly }: { readonly readOnly: boolean }): Buffer {
-  const path = join(root, SALT_SECRET_NAME)
+export function saltSecret(logDir: string, { readOnly }: { readonly readOnly: boolean }): Buffer {
+  const path = join(logDir, SALT_SECRET_NAME)
   const kept = diskFileSystem.stat(path)
   if (kept?.isFile === true && kept.size === SECRET_BYTES) {
     return diskFileSystem.readFile(path, SECRET_BYTES)
@@ -24,8 +24,8 @@ export function saltSecret(root: string, { readOnly }: { readonly readOnly: bool
   try {
     rmSync(path, { force: true })
     writeFileSync(path, secret, { flag: 'wx', mode: 0o600, flush: true })
-    leaveToFolderOwner(path)
-    diskFileSystem.syncDirectory(root)
+    leaveToDirOwner(path)
+    diskFileSystem.syncDirectory(logDir)
   } catch (error) {
     // A full disk does not keep a broker from starting.
     if (!isSystemError(error) && !(error instanceof StorageIoError)) throw error

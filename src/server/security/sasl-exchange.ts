@@ -2,7 +2,7 @@
  * The maximum length of a user name, in UTF-16 code units. A longer one fails before any work is
  * done.
  */
-export const MAX_NAME_LENGTH = 256
+export const MAX_USER_NAME_LENGTH = 256
 
 /** The outcome of a client's token. */
 export type SaslStep =

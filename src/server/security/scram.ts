@@ -6,7 +6,7 @@ import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'no
 import { promisify } from 'node:util'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
+import { MAX_USER_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
 /** The SCRAM mechanisms that Kafka has: that of RFC 7677, and its equivalent for SHA-512. */
 export const SCRAM_MECHANISMS = {
@@ -124,7 +124,7 @@ const CLIENT_FINAL =
  * The state after the client's first message. It keeps only hashes and copies of short fields,
  * because the message may be long and the client is not authenticated yet.
  */
-interface Asked {
+interface Challenge {
   readonly name: string
   readonly verifier: ScramVerifier
   readonly binding: string
@@ -147,7 +147,7 @@ export class ScramExchange implements SaslExchange {
   readonly #mechanism: ScramMechanism
   readonly #verifierOf: (name: string) => Promise<ScramVerifier>
   readonly #serverNonce: string
-  #asked: Asked | undefined
+  #challenge: Challenge | undefined
   #isOver = false
 
   /**
@@ -165,13 +165,13 @@ export class ScramExchange implements SaslExchange {
   }
 
   nameTried(): string | undefined {
-    return this.#asked?.name
+    return this.#challenge?.name
   }
 
   step(token: Buffer): Promise<SaslStep> | SaslStep {
-    if (this.#isOver) return failed(this.#asked?.name)
+    if (this.#isOver) return failed(this.#challenge?.name)
     const text = token.toString('utf8')
-    return this.#asked === undefined ? this.#first(text) : this.#final(text, this.#asked)
+    return this.#challenge === undefined ? this.#first(text) : this.#final(text, this.#challenge)
   }
 
   async #first(text: string): Promise<SaslStep> {
@@ -184,7 +184,8 @@ export class ScramExchange implements SaslExchange {
       extensions,
     } = CLIENT_FIRST.exec(text)?.groups ?? {}
     const name = decodeName(saslName)
-    if (name === undefined || name === '' || name.length > MAX_NAME_LENGTH) return failed(undefined)
+    if (name === undefined || name === '' || name.length > MAX_USER_NAME_LENGTH)
+      return failed(undefined)
     if (authzid !== undefined && decodeName(authzid) !== name) return failed(name)
     if (extensions?.includes('tokenauth=true') === true) return failed(name)
     const verifier = await this.#verifierOf(name)
@@ -192,7 +193,7 @@ export class ScramExchange implements SaslExchange {
     const answer = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`
     const begun = (key: Buffer): Hmac =>
       createHmac(SCRAM_MECHANISMS[this.#mechanism].hash, key).update(`${bare},${answer},`)
-    this.#asked = {
+    this.#challenge = {
       // The name is copied, because a V8 substring would keep the whole message alive.
       name: Buffer.from(name).toString(),
       verifier,
@@ -203,9 +204,9 @@ export class ScramExchange implements SaslExchange {
     return { kind: 'challenge', token: Buffer.from(answer) }
   }
 
-  #final(text: string, asked: Asked): SaslStep {
+  #final(text: string, challenge: Challenge): SaslStep {
     const { hash, keyBytes } = SCRAM_MECHANISMS[this.#mechanism]
-    const { name, verifier, signatures } = asked
+    const { name, verifier, signatures } = challenge
     // An HMAC can be finished only once, so there is no second try.
     this.#isOver = true
     const {
@@ -214,7 +215,7 @@ export class ScramExchange implements SaslExchange {
       nonce = '',
       proof = '',
     } = CLIENT_FINAL.exec(text)?.groups ?? {}
-    if (binding !== asked.binding || hashOf(nonce) !== asked.nonceHash) return failed(name)
+    if (binding !== challenge.binding || hashOf(nonce) !== challenge.nonceHash) return failed(name)
     const signature = signatures[0].update(withoutProof).digest()
     const clientProof = Buffer.from(proof, 'base64')
     if (clientProof.length !== keyBytes) return failed(name)

@@ -3,8 +3,8 @@
  * enforce. Ignoring one would be unsafe, so the start, or the request that sets it, is refused.
  */
 import { InvalidConfigError } from '../../base/errors.ts'
-import { isServed } from '../config/broker-config.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import { isSupportedSetting } from '../config/broker-config.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 
 type Configs = ReadonlyMap<string, string>
@@ -16,20 +16,21 @@ interface Rule {
    * Whether Kafka would apply the config to a listener.
    * @param isOwn whether the config's name has that listener's prefix
    */
-  readonly appliesTo: (listener: NamedListener, isOwn: boolean) => boolean
+  readonly appliesTo: (listener: ListenerSpec, isOwn: boolean) => boolean
   /** The behaviour of kafkats, which completes the sentence "kafkats …" in the error. */
   readonly reason: string
   /**
    * Whether the config concerns authentication. Users given by a flag or an option then replace it.
    */
-  readonly isOfLogin?: true
+  readonly concernsLogin?: true
 }
 
-const hasTls = ({ tls }: NamedListener): boolean => tls !== undefined
-const hasSasl = ({ sasl }: NamedListener): boolean => sasl !== undefined
+const hasTls = ({ tls }: ListenerSpec): boolean => tls !== undefined
+const hasSasl = ({ sasl }: ListenerSpec): boolean => sasl !== undefined
 const RUNS_NO_JAVA = 'runs no classes of Java'
 /** Matches Kafka's built-in classes, which are the defaults. */
-const KAFKAS_OWN = /^org\.apache\.kafka\.common\.security\.(authenticator|plain|scram|ssl)\./
+const KAFKA_BUILT_IN_CLASSES =
+  /^org\.apache\.kafka\.common\.security\.(authenticator|plain|scram|ssl)\./
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries<Rule>({
@@ -38,31 +39,31 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
       // On a SASL listener, Kafka applies only the config with the listener's prefix.
       appliesTo: (listener, isOwn) => hasTls(listener) && (isOwn || !hasSasl(listener)),
       reason: 'asks clients for no certificates',
-      isOfLogin: true,
+      concernsLogin: true,
     },
     'ssl.engine.factory.class': {
-      harmless: KAFKAS_OWN,
+      harmless: KAFKA_BUILT_IN_CLASSES,
       appliesTo: hasTls,
       reason: RUNS_NO_JAVA,
-      isOfLogin: true,
+      concernsLogin: true,
     },
     'principal.builder.class': {
-      harmless: KAFKAS_OWN,
+      harmless: KAFKA_BUILT_IN_CLASSES,
       appliesTo: () => true,
       reason: RUNS_NO_JAVA,
-      isOfLogin: true,
+      concernsLogin: true,
     },
     'sasl.server.callback.handler.class': {
-      harmless: KAFKAS_OWN,
+      harmless: KAFKA_BUILT_IN_CLASSES,
       appliesTo: hasSasl,
       reason: RUNS_NO_JAVA,
-      isOfLogin: true,
+      concernsLogin: true,
     },
     'connections.max.reauth.ms': {
       harmless: /^0+$/,
       appliesTo: hasSasl,
       reason: 'does not ask a connection to log in again',
-      isOfLogin: true,
+      concernsLogin: true,
     },
     'ssl.cipher.suites': { appliesTo: hasTls, reason: 'offers the ciphers of Node' },
     // Only a limit of 0 keeps a client out.
@@ -97,7 +98,7 @@ const CONNECTION_LIMITS = ['max.connections', 'max.connections.per.ip'] as const
  * @param configs.stored the dynamic configs. An empty value in `given` or `inFile` overrides one.
  */
 export function findUnenforced(
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   configs: {
     readonly given: Configs
     readonly inFile?: Configs | undefined
@@ -121,13 +122,14 @@ export function findUnenforced(
     )
   }
   for (const listener of listeners) {
-    const hasGivenUsers = listener.sasl !== undefined && listener.sasl.isOfFile !== true
+    const hasGivenUsers = listener.sasl !== undefined && listener.sasl.isFromFile !== true
     for (const [name, text] of merged) {
       const rule = RULES.get(PREFIXED.exec(name)?.groups?.['base'] ?? name)
-      if (rule === undefined || isServed(name) || text.trim() === '') continue
-      if (rule.harmless?.test(text.trim()) === true || (rule.isOfLogin && hasGivenUsers)) continue
+      if (rule === undefined || isSupportedSetting(name) || text.trim() === '') continue
+      if (rule.harmless?.test(text.trim()) === true || (rule.concernsLogin && hasGivenUsers))
+        continue
       if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
-      const users = rule.isOfLogin
+      const users = rule.concernsLogin
         ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '
         : ''
       return new InvalidConfigError(
@@ -144,7 +146,7 @@ export function findUnenforced(
  * if the changes are safe.
  */
 export function unenforcedRefusal(
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   changes: ReadonlyMap<string, string | undefined>,
 ): ApiError | undefined {
   const set = new Map<string, string>()
@@ -157,7 +159,7 @@ export function unenforcedRefusal(
  * Whether Kafka would apply the config of this name to the listener, given its prefix and any more
  * specific config in `all`.
  */
-function isFor(listener: NamedListener, name: string, rule: Rule, all: Configs): boolean {
+function isFor(listener: ListenerSpec, name: string, rule: Rule, all: Configs): boolean {
   const ownName = listener.name.toLowerCase()
   const { listener: named, mechanism } = PREFIXED.exec(name)?.groups ?? {}
   if (named === undefined)

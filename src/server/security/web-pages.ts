@@ -9,8 +9,8 @@ import type { IncomingMessage } from 'node:http'
  * a page can make to another site.
  */
 export function hasPageHeaders({ headers }: IncomingMessage): boolean {
-  const isTyped = (headers['sec-fetch-site'] ?? 'none') === 'none'
-  return headers.origin !== undefined || headers.referer !== undefined || !isTyped
+  const isUserInitiated = (headers['sec-fetch-site'] ?? 'none') === 'none'
+  return headers.origin !== undefined || headers.referer !== undefined || !isUserInitiated
 }
 
 /**

@@ -24,10 +24,10 @@ import { clockSkewOf } from '../scheduling/test-clock.ts'
  */
 export function brokerConfigOf(
   options: Pick<BrokerOptions, 'brokerConfig' | 'config'>,
-  { isMember = false }: { readonly isMember?: boolean } = {},
+  { joinsCluster = false }: { readonly joinsCluster?: boolean } = {},
 ): BrokerConfig {
   const config = new BrokerConfig(options.brokerConfig, options.config)
-  checkUnused(config.given, isMember)
+  checkUnused(config.given, joinsCluster)
   checkBrokerSettings(config.given)
   parseLogConfig(config.topicDefaults)
   return config

@@ -7,16 +7,16 @@ import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import {
   type BrokerLogs,
   type FileSystem,
-  freeLogsIn,
+  freelyNamedLogsIn,
   META_PROPERTIES_NAME,
-  partitionFolderName,
+  partitionDirName,
 } from '../../storage/index.ts'
-import { isMissing } from '../topics/folders.ts'
+import { lacksPartitionDir } from '../topics/folders.ts'
 
 /** Returns a note if the directory has logs and is about to be formatted, and otherwise none. */
 export function formatNotes(fs: FileSystem, dir: string, logs: BrokerLogs): readonly string[] {
   if (fs.exists(join(dir, META_PROPERTIES_NAME))) return []
-  if (logs.logs.size + logs.offline.size === 0 && freeLogsIn(fs, dir).length === 0) return []
+  if (logs.logs.size + logs.offline.size === 0 && freelyNamedLogsIn(fs, dir).length === 0) return []
   return [
     `${dir} had logs, and was formatted as a log directory, whose partitions only one process at a time can write to; --read-only serves a directory without changing it`,
   ]
@@ -32,12 +32,12 @@ export function addedPartitionNotes(
 ): readonly string[] {
   const ranges: string[] = []
   for (const { name: topic, partitions } of topics.values()) {
-    const isAdded = partitions.map((_, partition) => isMissing(logs, { topic, partition }))
+    const isAdded = partitions.map((_, partition) => lacksPartitionDir(logs, { topic, partition }))
     for (let first = isAdded.indexOf(true); first >= 0;) {
       let last = first
       while (isAdded[last + 1] === true) last++
       const ends = [...new Set([first, last])]
-      ranges.push(ends.map((partition) => partitionFolderName(topic, partition)).join(' to '))
+      ranges.push(ends.map((partition) => partitionDirName(topic, partition)).join(' to '))
       first = isAdded.indexOf(true, last + 1)
     }
   }

@@ -6,8 +6,8 @@ import { statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { diskFileSystem, isOutOfSpace, keepCuts } from '../../storage/index.ts'
-import type { StrayFolder } from '../topics/folders.ts'
+import { diskFileSystem, isOutOfSpace, backUpCuts } from '../../storage/index.ts'
+import type { StrayDir } from '../topics/folders.ts'
 import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
 
 /** The allowance per backup for its directory, its manifest, and the last block of each file. */
@@ -18,7 +18,7 @@ const BYTES_BESIDE_A_COPY = 16 * 1024
  * {@link backUpLosses} makes.
  * @throws StorageIoError if it does not
  */
-export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
+export function ensureRoomForLossBackups(logDir: string, losses: readonly LogLoss[]): void {
   let needed = 0
   for (const { changes, onlyZeros } of losses) {
     if (onlyZeros) continue
@@ -29,9 +29,9 @@ export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
     }
   }
   if (needed === 0) return
-  const { bavail, bfree, bsize } = statfsSync(root)
+  const { bavail, bfree, bsize } = statfsSync(logDir)
   const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize
-  if (free < needed) throw noRoom(root, `${needed} bytes are needed, ${free} are free`)
+  if (free < needed) throw noRoom(logDir, `${needed} bytes are needed, ${free} are free`)
 }
 
 function noRoom(file: string, why: string, failure?: StorageIoError): StorageIoError {
@@ -50,23 +50,27 @@ function noRoom(file: string, why: string, failure?: StorageIoError): StorageIoE
  * @throws StorageIoError if a backup cannot be written
  */
 export function backUpLosses(
-  root: string,
+  logDir: string,
   losses: readonly LogLoss[],
 ): ReadonlyMap<string, string> {
   const now = BigInt(wallClockMs())
-  const kept = new Map<string, string>()
+  const backupDirs = new Map<string, string>()
   for (const { name, changes, cuts: findings, onlyZeros } of losses) {
     if (onlyZeros) continue
-    const dir = join(root, name)
+    const dir = join(logDir, name)
     try {
-      const folder = keepCuts(diskFileSystem, dir, changes, { findings, command: 'serve', now })
-      if (folder !== undefined) kept.set(name, folder)
+      const backupDir = backUpCuts(diskFileSystem, dir, changes, {
+        findings,
+        command: 'serve',
+        now,
+      })
+      if (backupDir !== undefined) backupDirs.set(name, backupDir)
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
       throw noRoom(error.file ?? dir, error.message, error)
     }
   }
-  return kept
+  return backupDirs
 }
 
 /**
@@ -105,8 +109,14 @@ export function shortenedText({
 }
 
 /** Tells the operator the new name of a partition directory that belongs to no topic. */
-export function strayText({ name, aside, why, logStartOffset, logEndOffset }: StrayFolder): string {
+export function strayText({
+  name,
+  retiredName,
+  reason,
+  logStartOffset,
+  logEndOffset,
+}: StrayDir): string {
   const offsets =
     logEndOffset > logStartOffset ? `offsets ${logStartOffset} to ${logEndOffset - 1n}` : 'empty'
-  return `${name} (${offsets}) was renamed to ${aside}: ${why}`
+  return `${name} (${offsets}) was renamed to ${retiredName}: ${reason}`
 }

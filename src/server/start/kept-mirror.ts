@@ -12,7 +12,9 @@ import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
 /** The broker config with which no committed offset ever expires. */
-export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }
+export const NO_OFFSET_EXPIRY_CONFIG: ConfigProperties = {
+  'offsets.retention.minutes': String(MAX_INT32),
+}
 
 /**
  * Returns the note that tells the operator how a mirror is served.
@@ -40,10 +42,10 @@ export interface MirroredContent {
  */
 export function mirroredTopics(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   image: MetadataImage | undefined,
 ): MirroredContent['hasTopic'] {
-  const state = readMirrorState(fs, root)
+  const state = readMirrorState(fs, logDir)
   const isRecorded = typeof state?.isComplete === 'boolean'
   const names = isRecorded ? state.topics.map(({ topic }) => topic) : image?.topics.keys()
   if (names === undefined) return () => true

@@ -8,19 +8,19 @@ import {
   type LogManagerOptions,
   type BeforeLockFileSystem,
 } from '../../storage/index.ts'
-import { ensureRoomFor, backUpLosses } from './keep.ts'
+import { ensureRoomForLossBackups, backUpLosses } from './keep.ts'
 import type { StartPlan } from './plan.ts'
 
 /**
  * Thrown if another process wrote to the log directory after the start was planned. The caller may
  * plan again.
  */
-export class FolderChangedError extends PartitionLockedError {}
+export class LogDirChangedError extends PartitionLockedError {}
 
 export interface PlannedOpening {
   readonly logs: LogManager
   /** The directories with the backups of what recovery cut, by `topic-partition`. */
-  readonly kept: ReadonlyMap<string, string>
+  readonly backupDirs: ReadonlyMap<string, string>
 }
 
 /**
@@ -30,7 +30,7 @@ export interface PlannedOpening {
  * @throws LogDirChangedError if the directory has changed; this call has then changed nothing
  */
 export function openPlanned(
-  root: string,
+  logDir: string,
   plan: StartPlan,
   options: {
     readonly logs: LogManagerOptions
@@ -42,20 +42,20 @@ export function openPlanned(
   const losses = backup ? plan.losses : []
   // Check the space first: after the lock is taken, a refusal could not leave the directory
   // unchanged.
-  ensureRoomFor(root, losses)
-  let kept: ReadonlyMap<string, string> = new Map()
+  ensureRoomForLossBackups(logDir, losses)
+  let backupDirs: ReadonlyMap<string, string> = new Map()
   const onLocked = (): void => {
     const changed = disk.firstChange()
     if (changed !== undefined) {
-      throw new FolderChangedError(`another process has just written to ${changed}`, {
+      throw new LogDirChangedError(`another process has just written to ${changed}`, {
         file: changed,
       })
     }
-    kept = backUpLosses(root, losses)
+    backupDirs = backUpLosses(logDir, losses)
   }
   const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened, permit } = plan
   opened?.begin(onLocked)
   const known = { verifiedLogs, knownOffline, knownWaiting, permit }
-  const logs = opened ?? LogManager.open(root, { ...options.logs, ...known, onLocked })
-  return { logs, kept }
+  const logs = opened ?? LogManager.open(logDir, { ...options.logs, ...known, onLocked })
+  return { logs, backupDirs }
 }

@@ -7,7 +7,7 @@ import {
   checkArgument,
   FUNCTION,
   internal,
-  isPlain,
+  isPlainObject,
   OBJECT,
   objectOf,
   oneOf,
@@ -77,14 +77,14 @@ const USER = objectOf('{ name, password }', {
     'SCRAM-SHA-256': { ...OBJECT, isSecret: true },
     'SCRAM-SHA-512': { ...OBJECT, isSecret: true },
   }),
-  isOfPlain: internal(BOOLEAN),
+  isPlainOnly: internal(BOOLEAN),
 } satisfies OptionTypes<SaslUser>)
 
 const SASL = objectOf('{ users: [{ name, password }] }', {
   users: required(listOf('a user of sasl', { ...USER, isSecret: true })),
   mechanisms: listOf('a mechanism of sasl', oneOf(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])),
   allowCleartextPasswords: BOOLEAN,
-  isOfFile: internal(BOOLEAN),
+  isFromFile: internal(BOOLEAN),
 } satisfies OptionTypes<SaslOptions>)
 
 /** The options that a single broker and a test cluster both have. */
@@ -105,13 +105,14 @@ export const SHARED_OPTION_TYPES = {
   schemaRegistry: {
     expected: `true, or ${REGISTRY.expected}`,
     accepts: (value) => BOOLEAN.accepts(value) || REGISTRY.accepts(value),
-    checked: (value, what) => (isPlain(value) ? checkArgument(value, what, REGISTRY) : value),
+    checked: (value, what) => (isPlainObject(value) ? checkArgument(value, what, REGISTRY) : value),
     // A user may mistakenly pass the URL of another registry, which may contain a login.
     isSecret: true,
   },
   clock: {
     expected: 'an object such as { now(), after(ms, run) }',
-    accepts: (value) => isPlain(value) && [value['now'], value['after']].every(FUNCTION.accepts),
+    accepts: (value) =>
+      isPlainObject(value) && [value['now'], value['after']].every(FUNCTION.accepts),
   },
   onFailure: FUNCTION,
   onTaskFailure: FUNCTION,
@@ -143,7 +144,7 @@ export const OPTION_HINTS: Readonly<Record<string, string>> = {
 function byName(example: string, checked: (value: unknown, name: string) => unknown): OptionType {
   return {
     expected: `an object such as ${example}`,
-    accepts: isPlain,
+    accepts: isPlainObject,
     checked: (object) => {
       const given = Object.entries(object as object).filter(([, value]) => value !== undefined)
       return Object.fromEntries(given.map(([name, value]) => [name, checked(value, name)]))

@@ -27,12 +27,12 @@ import {
   META_PROPERTIES_NAME,
   NO_EVIDENCE,
   type OfflineLog,
-  partitionFolderName,
+  partitionDirName,
   type Permit,
   permitFor,
   type Permitted,
   readOffsetCheckpoint,
-  readRootCheckpoint,
+  readLogDirCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   refillHint,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
@@ -46,21 +46,21 @@ import {
 import type { InitialTopic } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { createInitialTopics } from '../initial-topics.ts'
-import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
+import { adoptPartitionDirs, type DerivedTopics } from '../metadata/folder-image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
-import { METADATA_FOLDER, type MetadataLog } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
-import type { StrayFolder } from '../topics/folders.ts'
+import type { StrayDir } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 import { wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
 import type { PriorLosses } from './prior-losses.ts'
-import { takeInLogs } from './program-logs.ts'
+import { registerProgramLogs } from './program-logs.ts'
 import { ensureNoneExpires } from './retention.ts'
 
 /** The data that a start removes from one log. */
@@ -91,7 +91,7 @@ export interface StartPlan {
   readonly losses: readonly LogLoss[]
   /** The logs that had lost their end before the start, and from which it removes nothing more. */
   readonly shortened: readonly LogBehindCheckpoint[]
-  readonly strays: readonly StrayFolder[]
+  readonly strays: readonly StrayDir[]
   /** The logs whose checksums the trial has verified, so that they need not be computed again. */
   readonly verifiedLogs: VerifiedLogs
   /** The logs that cannot be opened. */
@@ -139,27 +139,28 @@ export interface StartPlanOptions {
  * @throws LossNotAcceptedError if more would be lost than kept or retention would empty a
  * partition, and any error that the real start would throw
  */
-export function planStart(root: string, options: StartPlanOptions): StartPlan {
+export function planStart(logDir: string, options: StartPlanOptions): StartPlan {
   const { disk, level, nodeId, acceptLoss, metadataLog } = options
-  if (disk.exists(root)) ensureNoBroker(diskFileSystem, root)
+  if (disk.exists(logDir)) ensureNoBroker(diskFileSystem, logDir)
   // The checks that need no open log come first.
-  const metadata = planMetadata(root, { fs: disk, known: { log: metadataLog }, level, nodeId })
-  if (!acceptLoss) ensureOwnMetadata(root, disk, metadata)
+  const metadata = planMetadata(logDir, { fs: disk, known: { log: metadataLog }, level, nodeId })
+  if (!acceptLoss) ensureOwnMetadata(logDir, disk, metadata)
   const verifiedLogs = new VerifiedLogs()
-  ensureLogStarts(root, disk)
+  ensureLogStarts(logDir, disk)
   // Records that kafkats wrote may expire, as in Kafka. But a directory that Kafka ran last may be
   // the only copy of an old disk.
   const mayBeBackup = !acceptLoss && wasRunByKafka(metadataLog?.state, metadata.identity.nodeId)
-  const asClosed = openAsClosed(root, options, mayBeBackup)
+  const asClosed = openAsClosed(logDir, options, mayBeBackup)
   if (asClosed !== undefined) {
     const { opened, permit } = asClosed
     const { offline, waiting } = opened
-    const shortened = opened.opened.size === 0 ? [] : shortenedLogs(opened, notedEnds(root, disk))
+    const shortened =
+      opened.opened.size === 0 ? [] : shortenedLogs(opened, checkpointedEnds(logDir, disk))
     return { permit, losses: [], shortened, strays: [], verifiedLogs, offline, waiting, opened }
   }
-  const ends = notedEnds(root, disk)
+  const ends = checkpointedEnds(logDir, disk)
   const trial = new Trial(disk, { endCheck: 'header' })
-  const logs = openIn(trial, root, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
+  const logs = openIn(trial, logDir, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
   try {
     const behind = shortenedLogs(logs, ends)
     const found = new Set(logs.partitions.map(nameOf))
@@ -175,8 +176,8 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     // The stray directories of topics that the user has deleted are no loss.
     const removed = metadataLog?.state.removedTopics
     const unclaimed = strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
-    if (!acceptLoss) ensureNoneEmptied(root, losses)
-    const permit = permitOfStart(root, result, options)
+    if (!acceptLoss) ensureNoneEmptied(logDir, losses)
+    const permit = permitOfStart(logDir, result, options)
     if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
@@ -192,16 +193,16 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
  * metadata is elsewhere. Changes nothing.
  */
 export function planRecovery(
-  root: string,
+  logDir: string,
   options: LogManagerOptions,
 ): TrialResult & Pick<StartPlan, 'losses' | 'shortened' | 'offline'> {
   const disk = new BeforeLockFileSystem(diskFileSystem)
   const trial = new Trial(disk, { endCheck: 'header' })
   const logs =
-    LogManager.openBeforeLock(root, { ...options, fs: disk }) ??
-    openIn(trial, root, { ...options, ahead: disk.unwatched })
+    LogManager.openBeforeLock(logDir, { ...options, fs: disk }) ??
+    openIn(trial, logDir, { ...options, ahead: disk.unwatched })
   try {
-    const ends = notedEnds(root, disk)
+    const ends = checkpointedEnds(logDir, disk)
     const result = trial.judge(NO_EVIDENCE)
     const losses = lossesOf(trial, result, ends)
     const shortened = withoutLosses(shortenedLogs(logs, ends), losses)
@@ -211,17 +212,21 @@ export function planRecovery(
   }
 }
 
-function openIn({ fs, permit }: Trial, root: string, options: LogManagerOptions): LogManager {
-  return LogManager.open(root, { ...options, fs, permit, brokerIsStopped: true })
+function openIn({ fs, permit }: Trial, logDir: string, options: LogManagerOptions): LogManager {
+  return LogManager.open(logDir, { ...options, fs, permit, brokerIsStopped: true })
 }
 
 function evidenceOf(
   { prior }: StartPlanOptions,
   { offline }: LogManager,
-  strays: readonly StrayFolder[],
+  strays: readonly StrayDir[],
 ): LossEvidence {
   // Nothing is appended to the logs that are offline or strays, and the metadata log has its own checks.
-  const unserved = new Set([METADATA_FOLDER, ...offline.keys(), ...strays.map(({ name }) => name)])
+  const unserved = new Set([
+    METADATA_DIR_NAME,
+    ...offline.keys(),
+    ...strays.map(({ name }) => name),
+  ])
   return { lostOffsets: () => prior?.needingConsent(unserved) ?? [] }
 }
 
@@ -230,13 +235,13 @@ function evidenceOf(
  * @throws LossNotAcceptedError, with advice that fits a broker, if the user has not accepted them
  */
 export function permitOfStart(
-  root: string,
+  logDir: string,
   result: TrialResult,
   { acceptLoss, recoversAsKafka }: Pick<StartPlanOptions, 'acceptLoss' | 'recoversAsKafka'>,
 ): Permit {
   return permitFor(result, { acceptLoss, acceptsCut: recoversAsKafka }, ({ dir, records }) =>
     records > 0
-      ? advice`${kafkats('verify', { dirs: [root] })} shows what is wrong; ${salvageAdvice(root)}; acceptLoss: true removes them, and keeps a backup`
+      ? advice`${kafkats('verify', { dirs: [logDir] })} shows what is wrong; ${salvageAdvice(logDir)}; acceptLoss: true removes them, and keeps a backup`
       : advice`${refillHint([dir])}; --read-only serves what is left, and --accept-loss starts the broker without them`,
   )
 }
@@ -265,15 +270,15 @@ function withoutLosses(
  * serve records that were deleted. Kafka does not start with such a file either.
  * @throws CorruptCheckpointError
  */
-function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
-  const file = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+function ensureLogStarts(logDir: string, disk: BeforeLockFileSystem): void {
+  const file = join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
   const damage = corruptionOf(disk, file, readOffsetCheckpoint)
   if (damage === undefined) return
   throw new CorruptCheckpointError(
     `${LOG_START_OFFSET_CHECKPOINT_NAME} cannot be read, and records that were deleted would come back: ${damage}`,
     {
       file,
-      ...advice`${kafkats('reindex', { dirs: [root] })} rebuilds it from the lines that are whole`,
+      ...advice`${kafkats('reindex', { dirs: [logDir] })} rebuilds it from the lines that are whole`,
     },
   )
 }
@@ -285,18 +290,18 @@ function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
  * @throws InvalidArgumentError
  */
 function ensureOwnMetadata(
-  root: string,
+  logDir: string,
   disk: BeforeLockFileSystem,
   { found, writesIdentity, identity }: MetadataPlan,
 ): void {
   if (found !== undefined || writesIdentity) return
   // A failed first start may have left an empty directory for the metadata log.
-  if (partitionFoldersIn(disk, root).every((name) => name === METADATA_FOLDER)) return
+  if (partitionDirsIn(disk, logDir).every((name) => name === METADATA_DIR_NAME)) return
   throw new InvalidArgumentError(
-    `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
+    `${logDir} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {
-      file: join(root, META_PROPERTIES_NAME),
-      hint: `give --bootstrap-controller to join the cluster, or --read-only to serve the directory as it is; ${adoptNodeCommand(disk, [root])} copies the partitions to a new log directory, and --accept-loss converts this one for good`,
+      file: join(logDir, META_PROPERTIES_NAME),
+      hint: `give --bootstrap-controller to join the cluster, or --read-only to serve the directory as it is; ${adoptNodeCommand(disk, [logDir])} copies the partitions to a new log directory, and --accept-loss converts this one for good`,
     },
   )
 }
@@ -307,12 +312,12 @@ function ensureOwnMetadata(
  * @returns undefined if a start would change more than the metadata log
  */
 function openAsClosed(
-  root: string,
+  logDir: string,
   options: StartPlanOptions,
   mayBeBackup: boolean,
 ): { readonly opened: LogManager; readonly permit: Permit } | undefined {
   const { disk } = options
-  const opened = LogManager.openBeforeLock(root, { ...options.logs, fs: disk })
+  const opened = LogManager.openBeforeLock(logDir, { ...options.logs, fs: disk })
   if (opened === undefined) return undefined
   let permit: Permit | undefined
   try {
@@ -321,7 +326,7 @@ function openAsClosed(
     const result = trial.judge(evidenceOf(options, opened, []))
     if (result.logs.some(({ cuts }) => cuts.length > 0)) return undefined
     if (mayBeBackup) ensureNoneExpires(opened)
-    if (!disk.hasRefused) permit = permitOfStart(root, result, options)
+    if (!disk.hasRefused) permit = permitOfStart(logDir, result, options)
   } catch (error) {
     if (!(error instanceof ChangeRefused)) throw error
   } finally {
@@ -333,15 +338,15 @@ function openAsClosed(
 /**
  * Returns the offset that each log had reached according to the checkpoints, by `topic-partition`.
  */
-export function notedEnds(root: string, disk: FileSystem): ReadonlyMap<string, bigint> {
+export function checkpointedEnds(logDir: string, disk: FileSystem): ReadonlyMap<string, bigint> {
   return new Map([
-    ...readRootCheckpoint(disk, root, REPLICATION_OFFSET_CHECKPOINT_NAME),
-    ...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME),
+    ...readLogDirCheckpoint(disk, logDir, REPLICATION_OFFSET_CHECKPOINT_NAME),
+    ...readLogDirCheckpoint(disk, logDir, RECOVERY_POINT_CHECKPOINT_NAME),
   ])
 }
 
 function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionFolderName(topic, partition)
+  return partitionDirName(topic, partition)
 }
 
 /**
@@ -368,14 +373,14 @@ function planTopics(
   logs: LogManager,
   { fs, permit }: Permitted,
   { config, level, nodeId, topics, metadataLog }: StartPlanOptions,
-): readonly StrayFolder[] {
-  const folders = (): FolderTopics => adoptFolders(logs, fs)
+): readonly StrayDir[] {
+  const deriveTopics = (): DerivedTopics => adoptPartitionDirs(logs, fs)
   const known = { log: metadataLog }
   const metadata = KraftMetadataStore.open(logs.root, {
     fs,
     permit,
     known,
-    folders,
+    deriveTopics,
     level,
     nodeId,
     isTrial: true,
@@ -384,7 +389,7 @@ function planTopics(
     const replicas = new ReplicaManager(logs, () => metadata.image)
     const store = ReopeningMetadataStore.of(metadata)
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
-    takeInLogs(store, logs, config)
+    registerProgramLogs(store, logs, config)
     const strays = manager.reconcile()
     createInitialTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
     return strays
@@ -398,7 +403,7 @@ function planTopics(
  * If the log was flushed, it is the checkpoint that is wrong.
  * @throws LossNotAcceptedError
  */
-function ensureNoneEmptied(root: string, losses: readonly LogLoss[]): void {
+function ensureNoneEmptied(logDir: string, losses: readonly LogLoss[]): void {
   const emptied = losses.find(
     ({ records, startBeyondEnd }) => records > 0 && startBeyondEnd !== undefined,
   )
@@ -406,14 +411,14 @@ function ensureNoneEmptied(root: string, losses: readonly LogLoss[]): void {
   throw new LossNotAcceptedError(
     `nothing was changed, because ${emptied.name} would be emptied: it ends at offset ${emptied.endOffset}, and ${LOG_START_OFFSET_CHECKPOINT_NAME} has its start at ${emptied.logEndOffset}`,
     {
-      file: join(root, LOG_START_OFFSET_CHECKPOINT_NAME),
+      file: join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME),
       hint: "remove the partition's line from that file, and lower the count in its second line; --accept-loss starts the broker anyway",
     },
   )
 }
 
-function salvageAdvice(root: string): Advice {
-  return advice`${kafkats('recover', { dirs: [root], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
+function salvageAdvice(logDir: string): Advice {
+  return advice`${kafkats('recover', { dirs: [logDir], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
 }
 
 /**
@@ -423,7 +428,7 @@ function salvageAdvice(root: string): Advice {
 function ensureMoreIsKept(
   logs: LogManager,
   losses: readonly LogLoss[],
-  strays: readonly StrayFolder[],
+  strays: readonly StrayDir[],
 ): void {
   const sum = (offsets: readonly bigint[]): bigint => offsets.reduce((all, one) => all + one, 0n)
   const removed = sum(
@@ -434,20 +439,20 @@ function ensureMoreIsKept(
       return offsets > records ? offsets : BigInt(records)
     }),
   )
-  const aside = sum(strays.map((stray) => stray.logEndOffset - stray.logStartOffset))
-  if (removed + aside === 0n) return
+  const strayOffsets = sum(strays.map((stray) => stray.logEndOffset - stray.logStartOffset))
+  if (removed + strayOffsets === 0n) return
   const kept = sum([...logs.logs.values()].map(({ log }) => log.logEndOffset - log.logStartOffset))
-  if (removed + aside <= kept) return
+  if (removed + strayOffsets <= kept) return
   const parts = [
     ...(removed > 0n ? [`${removed} offsets would be removed`] : []),
-    ...(aside > 0n
-      ? [`${strays.length} partitions with ${aside} offsets would be renamed as strays`]
+    ...(strayOffsets > 0n
+      ? [`${strays.length} partitions with ${strayOffsets} offsets would be renamed as strays`]
       : []),
     `${kept} offsets would stay`,
   ]
   const first = losses[0]?.cuts[0]
   const cure =
-    aside > removed
+    strayOffsets > removed
       ? `${adoptNodeCommand(diskFileSystem, [logs.root])} copies the partitions to a log directory that knows them`
       : salvageAdvice(logs.root)
   throw new LossNotAcceptedError(

@@ -5,7 +5,7 @@
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { LogManager, PlannedLoss } from '../../storage/index.ts'
-import { LostOffsets } from '../replicas/lost-offsets.ts'
+import { LostOffsetGuard } from '../replicas/lost-offsets.ts'
 
 export interface PriorLosses {
   /** The partitions that have lost offsets, as `topic-partition`. */
@@ -33,15 +33,15 @@ export interface PriorLosses {
  * about it.
  */
 export async function priorLosses(
-  root: string,
+  logDir: string,
   node: NodeLayout,
   acceptLoss: boolean,
 ): Promise<PriorLosses | undefined> {
-  if (!ifIntact(() => node.fs.list(root))?.length) return undefined
+  if (!ifIntact(() => node.fs.list(logDir))?.length) return undefined
   const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
     await import('../../sources/losses/root-losses.ts')
-  const { notes, absences, requireJudged } = findUnserved(root, node, acceptLoss)
-  if (acceptLoss) giveUpLost(root, absences)
+  const { notes, absences, requireJudged } = findUnserved(logDir, node, acceptLoss)
+  if (acceptLoss) giveUpLost(logDir, absences)
   const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] => {
     if (acceptLoss) return []
     requireJudged((name) => !unserved.has(name))
@@ -60,9 +60,9 @@ export async function priorLosses(
 export async function lostOffsetsIn(
   node: NodeLayout,
   onRefused: (partition: string, error: Error) => void,
-): Promise<LostOffsets> {
+): Promise<LostOffsetGuard> {
   const { lossesNeedingConsent } = await import('../../sources/losses/root-losses.ts')
-  return new LostOffsets((dir) => lossesNeedingConsent(node, dir), onRefused)
+  return new LostOffsetGuard((dir) => lossesNeedingConsent(node, dir), onRefused)
 }
 
 /**

@@ -2,7 +2,7 @@ import { randomUuid } from '../../base/bytes/uuid.ts'
 import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { retentionOff } from '../../internal-topics/placement/destination-configs.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { isTakenIn } from '../../internal-topics/placement/taken-in.ts'
+import { isAutoRegistered } from '../../internal-topics/placement/taken-in.ts'
 import type { LogManager } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { registrationOf } from '../metadata/registration.ts'
@@ -15,12 +15,16 @@ import { topicProperties } from '../topics/topic-manager.ts'
  * ids.
  * @returns the names of the registered partitions
  */
-export function takeInLogs(store: MetadataStore, logs: LogManager, config: BrokerConfig): string[] {
+export function registerProgramLogs(
+  store: MetadataStore,
+  logs: LogManager,
+  config: BrokerConfig,
+): string[] {
   const { image } = store
   const found = logs.partitions.filter(
     (each) =>
       image.topics.get(each.topic)?.partitions[each.partition] === undefined &&
-      isTakenIn(each, each.topicId) &&
+      isAutoRegistered(each, each.topicId) &&
       logs.logs.has(`${each.topic}-${each.partition}`),
   )
   if (found.length === 0) return []
@@ -49,7 +53,7 @@ export function takeInLogs(store: MetadataStore, logs: LogManager, config: Broke
   return found.map(({ topic, partition }) => `${topic}-${partition}`)
 }
 
-export function takenInNotes(names: readonly string[]): string[] {
+export function registeredLogNotes(names: readonly string[]): string[] {
   if (names.length === 0) return []
   return [`the metadata log lacked ${namesText(names)}, which it now has, with retention off`]
 }

@@ -13,7 +13,7 @@ import { type BrokerLogs, diskFileSystem, type Log, type LogManager } from '../.
  * opening was deferred.
  * @throws LossNotAcceptedError
  */
-export function ensureNoneExpires({ root, logs }: Pick<LogManager, 'root' | 'logs'>): void {
+export function ensureNoneExpires({ root: logDir, logs }: Pick<LogManager, 'root' | 'logs'>): void {
   const emptied = emptiedLogs(logs)
   if (emptied.size === 0) return
   let records = 0n
@@ -21,8 +21,8 @@ export function ensureNoneExpires({ root, logs }: Pick<LogManager, 'root' | 'log
   throw new LossNotAcceptedError(
     `nothing was changed, because retention would delete up to ${records} records and empty ${namesText([...emptied.keys()])}: all their records are older than retention.ms`,
     {
-      file: root,
-      hint: `--read-only serves the directory as it is, and ${adoptNodeCommand(diskFileSystem, [root])} makes a copy in which retention is off; --accept-loss starts the broker anyway`,
+      file: logDir,
+      hint: `--read-only serves the directory as it is, and ${adoptNodeCommand(diskFileSystem, [logDir])} makes a copy in which retention is off; --accept-loss starts the broker anyway`,
     },
   )
 }

@@ -16,7 +16,7 @@ import {
   type BrokerLogs,
   diskFileSystem,
   type FileSystem,
-  folderInode,
+  dirInode,
   hasMounts,
   LogDirectories,
   LogManager,
@@ -30,8 +30,8 @@ import { configuredAuthorizer } from '../security/authorizer.ts'
 import { type BrokerServices, createServices } from '../services.ts'
 import { createInitialTopics } from '../initial-topics.ts'
 import { Interceptors } from '../interceptors/interceptors.ts'
-import { adoptFolders, imageOfFolders } from '../metadata/folder-image.ts'
-import { METADATA_FOLDER, readMetadataLog } from '../../internal-topics/metadata/log.ts'
+import { adoptPartitionDirs, imageOfPartitionDirs } from '../metadata/folder-image.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-metadata-store.ts'
 import { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
@@ -40,18 +40,23 @@ import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { damagedMetadataNotes, metadataNotes, sideFileNotes } from '../metadata/notes.ts'
 import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
-import { ensureFree } from '../network/free-address.ts'
+import { ensureAddressIsFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { addedPartitionNotes, formatNotes } from './format-notes.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
-import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './kept-mirror.ts'
-import { FolderChangedError, openPlanned } from './open.ts'
-import { notedEnds, planStart, shortenedLogs } from './plan.ts'
+import {
+  NO_OFFSET_EXPIRY_CONFIG,
+  mirroredGroups,
+  mirroredTopics,
+  mirrorNote,
+} from './kept-mirror.ts'
+import { LogDirChangedError, openPlanned } from './open.ts'
+import { checkpointedEnds, planStart, shortenedLogs } from './plan.ts'
 import { lostOffsetsIn, priorLosses, settleLosses } from './prior-losses.ts'
-import { takeInLogs, takenInNotes } from './program-logs.ts'
+import { registerProgramLogs, registeredLogNotes } from './program-logs.ts'
 import { retentionNotes } from './retention.ts'
-import { openRest, runInBackground } from '../scheduling/background.ts'
+import { openRemainingLogs, runInBackground } from '../scheduling/background.ts'
 import { registryOptionsOf } from '../registry/options.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { loadMountedProducers } from '../replicas/background-scans.ts'
@@ -62,13 +67,16 @@ import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT } from '../listen.ts'
-import { bindListeners, type NamedListener } from '../pending-listener.ts'
-import { keepsDeleted, readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
+import { bindListeners, type ListenerSpec } from '../pending-listener.ts'
+import {
+  keepsDeletedRecords,
+  readMirrorState,
+} from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
 import {
   ensureWholeNode,
-  freeLogNotes,
+  freelyNamedLogNotes,
   refuseClusterDirectory,
   unservedNotes,
 } from './whole-node.ts'
@@ -95,7 +103,7 @@ export interface SingleNodeOptions extends BrokerOptions, AccessOptions {
   /** The name of the first listener. The default is its security protocol. */
   readonly listenerName?: string | undefined
   /** The listeners after the first, each with its own security settings. */
-  readonly moreListeners?: readonly NamedListener[] | undefined
+  readonly moreListeners?: readonly ListenerSpec[] | undefined
   /**
    * Whether recovery removes the valid records that follow damage, as Kafka does, even without
    * `acceptLoss`. The start is still refused if more would be removed than kept.
@@ -112,7 +120,7 @@ export async function startSingleNode(
     try {
       return await startOnce(options, source)
     } catch (error) {
-      if (!(error instanceof FolderChangedError) || attempt === MAX_ATTEMPTS) throw error
+      if (!(error instanceof LogDirChangedError) || attempt === MAX_ATTEMPTS) throw error
     }
   }
 }
@@ -123,10 +131,10 @@ async function startOnce(
 ): Promise<BrokerParts> {
   const readOnly = options.readOnly === true
   const isMirror = !readOnly && readMirrorState(fs, options.dir) !== undefined
-  const keepsRecords = isMirror && keepsDeleted(fs, options.dir)
+  const keepsRecords = isMirror && keepsDeletedRecords(fs, options.dir)
   const config = brokerConfigOf(
     isMirror
-      ? { ...options, brokerConfig: { ...options.brokerConfig, ...KEEPING_CONFIG } }
+      ? { ...options, brokerConfig: { ...options.brokerConfig, ...NO_OFFSET_EXPIRY_CONFIG } }
       : options,
   )
   config.appliesDefaultRetention = !isMirror
@@ -153,8 +161,9 @@ async function startOnce(
       : ifIntact(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
   checkNodeAccess(options, { configs: found?.brokerConfigs, aclCount: state?.accessControl.size })
   for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
-    await ensureFree({ host, port })
-  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
+    await ensureAddressIsFree({ host, port })
+  if (registry?.port)
+    await ensureAddressIsFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
   // The damaged part of a metadata log may have revoked a permission. Its readable ACLs are
   // therefore used only if having none would let everybody in.
@@ -206,14 +215,14 @@ async function startOnce(
       backup: options.backup !== false,
     })
   // The checkpoints are read before the logs, because a running broker may be appending to those.
-  const ends = new Map(readOnly ? dirs.flatMap((dir) => [...notedEnds(dir, fs)]) : [])
+  const ends = new Map(readOnly ? dirs.flatMap((dir) => [...checkpointedEnds(dir, fs)]) : [])
   const logs = planned?.logs ?? openToRead(dirs, logOptions)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
     const formatting = readOnly ? [] : formatNotes(fs, options.dir, logs)
     const store: MetadataStore =
       planned === undefined
-        ? new MemoryMetadataStore(found ?? imageOfFolders(logs, fs))
+        ? new MemoryMetadataStore(found ?? imageOfPartitionDirs(logs, fs))
         : ReopeningMetadataStore.open(
             {
               open: unlessStillFull(
@@ -222,14 +231,14 @@ async function startOnce(
                     fs,
                     permit: isFirst ? plan?.permit : undefined,
                     known: isFirst ? { log: metadataLog } : undefined,
-                    folders: () => adoptFolders(planned.logs),
+                    deriveTopics: () => adoptPartitionDirs(planned.logs),
                     minInsyncReplicas: config.topicDefaults['min.insync.replicas'],
                     level,
                     nodeId,
                   }),
                 () => freeBytesOf(options.dir),
               ),
-              isThere: whileOwn(options.dir),
+              dirExists: metadataDirCheck(options.dir),
             },
             found,
           )
@@ -252,7 +261,7 @@ async function startOnce(
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     // As in Kafka, a new partition has a leader immediately, because KafkaJS fails if any partition
     // in a response has none.
-    const isLed = (topic: string, partition: number): boolean =>
+    const hasLeader = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
       authorizer,
@@ -268,7 +277,7 @@ async function startOnce(
           : undefined,
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
-      nodes: new SingleNode(isLed, () => store.image),
+      nodes: new SingleNode(hasLeader, () => store.image),
       topics: manager,
     })
     const { groups, transactions } = services
@@ -277,7 +286,7 @@ async function startOnce(
       return groups.topicsDeleted([name])
     }
     const added = hasUnknownTopics ? addedPartitionNotes(store.image.topics, logs) : []
-    const takenIn = planned === undefined ? [] : takeInLogs(store, planned.logs, config)
+    const registered = planned === undefined ? [] : registerProgramLogs(store, planned.logs, config)
     const strays = readOnly ? [] : services.topics.reconcile()
     const hadTopics = store.image.topics.size > 0
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
@@ -299,7 +308,7 @@ async function startOnce(
       if (logs.offline.has(name)) options.onOffline?.(name, failure)
       else replicas.failed(name, failure)
     }
-    void openRest(logs)
+    void openRemainingLogs(logs)
     const background = BackgroundWork.start({
       logs,
       config,
@@ -308,7 +317,7 @@ async function startOnce(
       snapshots:
         store instanceof ReopeningMetadataStore
           ? new MetadataSnapshots({
-              root: options.dir,
+              logDir: options.dir,
               store,
               bytesBetween: config.number('metadata.log.max.record.bytes.between.snapshots'),
               finishDeletions: () => services.topics.finishDeletions(),
@@ -323,7 +332,7 @@ async function startOnce(
           groups.reopened(partition)
           replicas.reopened(key)
         })
-        yield* services.topics.makeLackingLogs()
+        yield* services.topics.createMissingLogs()
       },
       onFailure: options.onTaskFailure,
     })
@@ -332,18 +341,18 @@ async function startOnce(
       ...(prior?.notes ?? []),
       ...formatting,
       ...added,
-      ...takenInNotes(takenIn),
+      ...registeredLogNotes(registered),
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
-      ...freeLogNotes(fs, dirs),
+      ...freelyNamedLogNotes(fs, dirs),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
       ...(isMirror ? [mirrorNote(keepsRecords)] : []),
       ...unappliedOptions(services, topics),
     ]
     const losses = [
-      ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.kept.get(loss.name))),
+      ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.backupDirs.get(loss.name))),
       ...(prior?.texts ?? []),
       ...(plan?.shortened ?? [])
         .filter(({ name }) => prior?.names.has(name) !== true)
@@ -386,26 +395,26 @@ export function checkNodeAccess(options: SingleNodeOptions, stored: StoredAccess
 function listenersOf(
   options: SingleNodeOptions,
   name: string = securityProtocolOf(options),
-): readonly NamedListener[] {
+): readonly ListenerSpec[] {
   const { host, port, advertised, tls, sasl, moreListeners = [] } = options
   const first = { host, port, advertised, tls, sasl, name }
   return [first, ...moreListeners]
 }
 
 async function openListeners(
-  listeners: readonly NamedListener[],
+  listeners: readonly ListenerSpec[],
   services: BrokerServices,
   options: BrokerOptions & { readonly interceptors: Interceptors },
-): Promise<Pick<BrokerParts, 'dispatcher' | 'listener' | 'moreEntrances'>> {
+): Promise<Pick<BrokerParts, 'dispatcher' | 'listener' | 'otherListeners'>> {
   const { dir, onFailure, interceptors } = options
   const pending = await bindListeners(listeners, services.config, options)
   try {
-    const [first, ...moreEntrances] = pending.map(({ options: listener, serve }) => {
+    const [first, ...otherListeners] = pending.map(({ options: listener, serve }) => {
       const own = { ...services, node: { ...services.node, listenerName: listener.name } }
       return serve(createDispatcher(own, { ...listener, dir, onFailure }, { interceptors }))
     })
     assert(first !== undefined)
-    return { ...first, moreEntrances }
+    return { ...first, otherListeners }
   } catch (error) {
     await Promise.all(pending.map(({ close }) => close()))
     throw error
@@ -437,7 +446,7 @@ function freeBytesOf(dir: string): number | undefined {
  * Returns a test of whether the metadata log's directory still exists, and the log directory has
  * not been replaced by another at the same path.
  */
-function whileOwn(root: string): () => boolean {
-  const inode = folderInode(root)
-  return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))
+function metadataDirCheck(logDir: string): () => boolean {
+  const inode = dirInode(logDir)
+  return () => dirInode(logDir) === inode && diskFileSystem.exists(join(logDir, METADATA_DIR_NAME))
 }

@@ -16,7 +16,7 @@ import { isTiered } from '../../internal-topics/placement/tiering.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
-  freeLogsIn,
+  freelyNamedLogsIn,
   type FileSystem,
   META_PROPERTIES_NAME,
 } from '../../storage/index.ts'
@@ -32,25 +32,23 @@ import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
  * and may be created empty
  * @throws InvalidArgumentError, InvalidConfigError
  */
-export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: boolean): void {
+export function ensureWholeNode(logDir: string, node: NodeLayout, acceptLoss: boolean): void {
   const others = (): string =>
-    `--read-only serves what is here, and ${adoptNodeCommand(diskFileSystem, [root, 'OTHER'])} copies all log directories of the node into one`
+    `--read-only serves what is here, and ${adoptNodeCommand(diskFileSystem, [logDir, 'OTHER'])} copies all log directories of the node into one`
   if (node.isMetadataElsewhere && node.hasOtherDirectories) {
     throw new InvalidArgumentError(
-      `nothing was changed, because ${root} is one of several log directories of its node: the metadata log is in ${node.metadataDir}`,
-      { file: root, hint: others() },
+      `nothing was changed, because ${logDir} is one of several log directories of its node: the metadata log is in ${node.metadataDir}`,
+      { file: logDir, hint: others() },
     )
   }
   const absent = node.hasOtherDirectories ? node.absentPartitions() : []
-  const own = absent.filter(({ whereabouts }) => whereabouts.kind !== 'other-brokers')
-  const isFound = own.some(
-    ({ whereabouts }) => 'path' in whereabouts && whereabouts.path !== undefined,
-  )
+  const own = absent.filter(({ location }) => location.kind !== 'other-brokers')
+  const isFound = own.some(({ location }) => 'path' in location && location.path !== undefined)
   if (own.length > 0 && (isFound || !acceptLoss)) {
     throw new InvalidArgumentError(
-      `nothing was changed, because ${root} is one of several log directories of its node: ${absenceNotes(own).join('; ')}`,
+      `nothing was changed, because ${logDir} is one of several log directories of its node: ${absenceNotes(own).join('; ')}`,
       {
-        file: root,
+        file: logDir,
         hint: isFound
           ? others()
           : `${others()}; if the other disks are lost, --accept-loss creates their partitions empty`,
@@ -99,8 +97,8 @@ export function unservedNotes(
  * Returns a note on the logs that are not served because they are not named like partitions, as
  * those of a program may be. Returns no note if there are none.
  */
-export function freeLogNotes(fs: FileSystem, dirs: readonly string[]): readonly string[] {
-  const logs = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
+export function freelyNamedLogNotes(fs: FileSystem, dirs: readonly string[]): readonly string[] {
+  const logs = dirs.flatMap((dir) => freelyNamedLogsIn(fs, dir).map((name) => join(dir, name)))
   if (logs.length === 0) return []
   const [are, them] = logs.length === 1 ? ['is', 'it'] : ['are', 'them']
   return [

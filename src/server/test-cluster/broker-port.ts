@@ -8,7 +8,7 @@ import { constants } from 'node:os'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { addressBytes } from '../network/address-bytes.ts'
-import { ensureFree } from '../network/free-address.ts'
+import { ensureAddressIsFree } from '../network/free-address.ts'
 import type { Endpoint } from '../network/listener.ts'
 
 const AF_INET = 2
@@ -40,7 +40,7 @@ export interface BrokerPort {
  *
  * @param port 0 for a free one
  */
-export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPort> {
+export async function reserveBrokerPort({ host, port }: Endpoint): Promise<BrokerPort> {
   for (let tries = 0; tries < (port === 0 ? MAX_TRIES : 1); tries++) {
     // Each try takes the next port of a shared counter, because the brokers of a cluster start at
     // the same time.
@@ -48,11 +48,11 @@ export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPo
       host,
       port: port || LOW_PORTS.first + (lowPortCount++ % LOW_PORTS.count),
     })
-    const kept = free && (await keepPort(free, { isChosen: port === 0 }))
-    if (kept !== undefined) return kept
+    const reserved = free && (await reservePort(free, { isChosen: port === 0 }))
+    if (reserved !== undefined) return reserved
   }
   // No port could be reserved. If it is unusable, the broker's listener reports why.
-  return notKept(port)
+  return unreserved(port)
 }
 
 /**
@@ -61,7 +61,7 @@ export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPo
  *
  * @returns undefined if another socket has reserved the port
  */
-async function keepPort(
+async function reservePort(
   address: Endpoint,
   { isChosen }: { readonly isChosen: boolean },
 ): Promise<BrokerPort | undefined> {
@@ -69,7 +69,7 @@ async function keepPort(
   const calls = linuxCalls()
   const bytes = socketAddressOf(address)
   const fd = calls?.socket(bytes.readUInt16LE(0), SOCK_STREAM | SOCK_CLOEXEC) ?? -1
-  if (calls === undefined || fd < 0) return notKept(port)
+  if (calls === undefined || fd < 0) return unreserved(port)
   // A port that the user has given may still have the old connections of an earlier cluster, so it
   // is bound with SO_REUSEADDR.
   calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isChosen ? 0 : 1)
@@ -82,10 +82,10 @@ async function keepPort(
   // A sandbox that imitates Linux may not let a listener share the port.
   if (bound === 0 && (await ifFree(address)) !== undefined) return { port, release }
   release()
-  return bound === -constants.errno.EADDRINUSE ? undefined : notKept(port)
+  return bound === -constants.errno.EADDRINUSE ? undefined : unreserved(port)
 }
 
-function notKept(port: number): BrokerPort {
+function unreserved(port: number): BrokerPort {
   return { port, release: () => undefined }
 }
 
@@ -101,5 +101,5 @@ function socketAddressOf({ host, port }: Endpoint): Buffer {
 }
 
 function ifFree(address: Endpoint): Promise<Endpoint | undefined> {
-  return ensureFree(address).catch(() => undefined)
+  return ensureAddressIsFree(address).catch(() => undefined)
 }

@@ -16,7 +16,7 @@ import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import type { TestCluster } from './cluster.ts'
-import { type ClusterView, SingleBrokerView } from './single-broker.ts'
+import { type TestClusterView, SingleBrokerView } from './single-broker.ts'
 
 const MAX_BODY_BYTES = 4096
 
@@ -38,7 +38,7 @@ interface Route {
  */
 export class ControlEndpoint {
   readonly #served: Broker | TestCluster
-  readonly #view: ClusterView
+  readonly #view: TestClusterView
   readonly #server: Server
   readonly #faults = new Map<number, readonly Interception[]>()
 

@@ -55,9 +55,9 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
  * @throws LossNotAcceptedError
  */
 export function checkRecovery(dir: string, brokers: number): void {
-  const roots = Array.from({ length: brokers }, (_, i) => brokerDirectory(dir, i + 1))
-  for (const root of roots.filter((each) => existsSync(each)))
-    permitOfStart(root, planRecovery(root, { configOf: () => ({}) }), {
+  const logDirs = Array.from({ length: brokers }, (_, i) => brokerDirectory(dir, i + 1))
+  for (const logDir of logDirs.filter((each) => existsSync(each)))
+    permitOfStart(logDir, planRecovery(logDir, { configOf: () => ({}) }), {
       acceptLoss: false,
       recoversAsKafka: false,
     })

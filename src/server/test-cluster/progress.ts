@@ -4,7 +4,7 @@
  * cluster has to hurry, which makes them send a heartbeat and answer waiting fetches at once.
  */
 import type { Controller } from '../controller/controller.ts'
-import type { Located } from '../controller/replication-control.ts'
+import type { PartitionEntry } from '../controller/replication-control.ts'
 import type { Broker } from '../broker.ts'
 import { partitionKey } from '../replicas/partition.ts'
 
@@ -44,7 +44,7 @@ export function replicationCheck(
   reachable: Reachable,
 ): () => string | undefined {
   const targets = new Map<string, bigint>()
-  const pendingOf = ({ topic, index, state }: Located): string | undefined => {
+  const pendingOf = ({ topic, index, state }: PartitionEntry): string | undefined => {
     const name = partitionKey(topic.name, index)
     const led = reachable(state.leader)?.services.replicas.partition(topic.name, index)
     if (led === undefined || typeof led === 'string') return undefined
@@ -53,7 +53,7 @@ export function replicationCheck(
     targets.set(key, target)
     // The high watermark is not waited for below `min.insync.replicas`, because it does not advance
     // then.
-    const committed = led.followers?.areEnough === true ? target : -1n
+    const committed = led.followers?.hasMinIsr === true ? target : -1n
     for (const id of state.replicas) {
       const broker = reachable(id)
       if (broker === undefined) continue
@@ -72,7 +72,7 @@ export function replicationCheck(
  * Returns the reachable brokers that have an update for the controller or a follower, which would
  * otherwise wait for the next heartbeat or the next response to a fetch.
  */
-export function brokersWithNews(
+export function brokersWithPendingUpdates(
   { log, replication }: Controller,
   reachable: Reachable,
 ): Set<Broker> {

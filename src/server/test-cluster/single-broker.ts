@@ -3,13 +3,13 @@ import type { Broker } from '../broker.ts'
 import type { BrokerStatus, PartitionStatus, TestCluster } from './cluster.ts'
 
 /** The members of a test cluster that need no controller. */
-export type ClusterView = Pick<
+export type TestClusterView = Pick<
   TestCluster,
   'bootstrapServers' | 'broker' | 'brokers' | 'partition' | 'partitions' | 'settled'
 >
 
 /** Shows a single broker as a cluster of one, so that the control endpoint describes both alike. */
-export class SingleBrokerView implements ClusterView {
+export class SingleBrokerView implements TestClusterView {
   readonly #broker: Broker
   readonly #id: number
 

@@ -12,7 +12,7 @@ import { readAssignment } from '../groups/consumer/embedded-protocol.ts'
 import { type Partition, partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
 import { committedRecords } from './read.ts'
-import { findLeader, type TestTarget } from './test-target.ts'
+import { findLeaderReplica, type TestTarget } from './test-target.ts'
 
 /** A message names at most this many lagging partitions. */
 const NAMED_PARTITIONS = 5
@@ -121,7 +121,7 @@ export function pendingLag(target: TestTarget, groupId: string): string | undefi
   const lags: string[] = []
   for (const topic of topics) {
     for (const index of target.image().topics.get(topic)?.partitions.keys() ?? []) {
-      const leader = findLeader(target, topic, index)
+      const leader = findLeaderReplica(target, topic, index)
       const lag =
         typeof leader === 'string'
           ? leader

@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import type { Log } from '../../storage/index.ts'
 import type { TopicRecord } from './test-records.ts'
-import { findLeader, partitionsOf, type TestTarget, waitFor } from './test-target.ts'
+import { findLeaderReplica, partitionIndexesOf, type TestTarget, waitFor } from './test-target.ts'
 
 /** How many committed records a log has from one offset up to another. */
 interface Tally {
@@ -33,7 +33,7 @@ function countCheck(target: TestTarget, topic: string, count: number): () => str
     if (partitions === undefined) return `there is no topic ${inspect(topic)}`
     const logs: Log[] = []
     for (const partition of partitions.keys()) {
-      const leader = findLeader(target, topic, partition)
+      const leader = findLeaderReplica(target, topic, partition)
       if (typeof leader === 'string') return leader
       logs.push(leader.partition.log)
     }
@@ -71,8 +71,8 @@ function* readInSteps(
       yield `a transaction that has ended still lacks markers in ${topic}`
     yield* until(target.syncCheck())
     const found: TopicRecord[] = []
-    for (const partition of partitionsOf(target, topic)) {
-      const { log } = (yield* until(() => findLeader(target, topic, partition))).partition
+    for (const partition of partitionIndexesOf(target, topic)) {
+      const { log } = (yield* until(() => findLeaderReplica(target, topic, partition))).partition
       for (const { offset, timestamp, key, value, headers } of committedRecords(log)) {
         found.push({
           partition,

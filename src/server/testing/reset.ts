@@ -20,8 +20,8 @@ import type { TransactionFilter } from '../transactions/listing.ts'
 import { liveGroups } from './groups.ts'
 import {
   ensureWritable,
-  findLeader,
-  partitionsOf,
+  findLeaderReplica,
+  partitionIndexesOf,
   type TestTarget,
   waitFor,
 } from './test-target.ts'
@@ -168,8 +168,10 @@ function warnOfReaders(target: TestTarget, deleted: ReadonlySet<string>): void {
 async function deleteRecords(target: TestTarget, topics: readonly string[]): Promise<void> {
   const emptied: Partition[] = []
   for (const name of topics) {
-    for (const index of partitionsOf(target, name)) {
-      const { broker, partition } = await waitFor(target, () => findLeader(target, name, index))
+    for (const index of partitionIndexesOf(target, name)) {
+      const { broker, partition } = await waitFor(target, () =>
+        findLeaderReplica(target, name, index),
+      )
       if (partition.log.incrementLogStartOffset(partition.log.highWatermark))
         emptied.push(partition)
       broker.replicas.resetOffsets.add(partition)

@@ -11,13 +11,13 @@ import { partitionForKey } from '../../records/murmur2.ts'
 import type { RecordInput } from '../../records/record.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
-import { isPlain } from '../../base/text/options.ts'
+import { isPlainObject } from '../../base/text/options.ts'
 import type { SeedRecord } from './test-records.ts'
 import {
   ensureWritable,
-  findLeader,
-  type Leader,
-  partitionsOf,
+  findLeaderReplica,
+  type LeaderReplica,
+  partitionIndexesOf,
   type TestTarget,
   waitFor,
 } from './test-target.ts'
@@ -42,7 +42,7 @@ export async function seed(
   records: readonly SeedRecord[],
 ): Promise<void> {
   ensureWritable(target, 'seed')
-  const byPartition = partitionsOf(target, topic).map((): CheckedRecord[] => [])
+  const byPartition = partitionIndexesOf(target, topic).map((): CheckedRecord[] => [])
   if (isInternalTopic(topic)) throw new InvalidArgumentError(`only brokers write to ${topic}`)
   const given: unknown = records
   if (!Array.isArray(given)) throw wrong('the records', 'an array', given)
@@ -50,7 +50,7 @@ export async function seed(
     const checked = checkedRecord(record, `record ${i}`, byPartition.length)
     byPartition[checked.partition]?.push(checked)
   }
-  const parts: (readonly [Leader, Buffer[]])[] = []
+  const parts: (readonly [LeaderReplica, Buffer[]])[] = []
   for (const [index, own] of byPartition.entries()) {
     if (own.length === 0) continue
     const leader = await waitFor(target, () => findWritableLeader(target, topic, index))
@@ -59,15 +59,19 @@ export async function seed(
   for (const [leader, batches] of parts) await append(leader, batches, target.timeoutMs)
 }
 
-function findWritableLeader(target: TestTarget, topic: string, index: number): Leader | string {
-  const leader = findLeader(target, topic, index)
-  if (typeof leader === 'string' || leader.partition.followers?.areEnough !== false) return leader
+function findWritableLeader(
+  target: TestTarget,
+  topic: string,
+  index: number,
+): LeaderReplica | string {
+  const leader = findLeaderReplica(target, topic, index)
+  if (typeof leader === 'string' || leader.partition.followers?.hasMinIsr !== false) return leader
   return `the ISR of ${leader.partition.key} is smaller than min.insync.replicas`
 }
 
 function checkedRecord(record: SeedRecord, name: string, partitionCount: number): CheckedRecord {
   const given: unknown = record
-  if (!isPlain(given) || Object.keys(given).some((field) => !FIELDS.includes(field))) {
+  if (!isPlainObject(given) || Object.keys(given).some((field) => !FIELDS.includes(field))) {
     throw wrong(name, 'an object with some of key, value, headers, partition and timestamp', given)
   }
   const key = bytesOf(record.key, `the key of ${name}`)
@@ -77,7 +81,7 @@ function checkedRecord(record: SeedRecord, name: string, partitionCount: number)
     throw wrong(`the partition of ${name}`, `from 0 to ${partitionCount - 1}`, partition)
   }
   const timestamp = timestampOf(record.timestamp, `the timestamp of ${name}`)
-  if (!isPlain(headers))
+  if (!isPlainObject(headers))
     throw wrong(`the headers of ${name}`, 'an object of values by name', headers)
   return {
     key,
@@ -137,7 +141,7 @@ function batchesOf(records: readonly CheckedRecord[], { topic, log }: Partition)
 }
 
 async function append(
-  { broker: { replicas }, partition }: Leader,
+  { broker: { replicas }, partition }: LeaderReplica,
   batches: readonly Buffer[],
   timeoutMs: number,
 ): Promise<void> {

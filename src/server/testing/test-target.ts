@@ -58,13 +58,17 @@ export async function waitFor<Found extends number | object | undefined>(
 }
 
 /** A partition at the broker that leads it. */
-export interface Leader {
+export interface LeaderReplica {
   readonly broker: BrokerServices
   readonly partition: Partition
 }
 
 /** Finds the broker that leads a partition. Returns a sentence, for `waitFor`, if there is none. */
-export function findLeader(target: TestTarget, topic: string, index: number): Leader | string {
+export function findLeaderReplica(
+  target: TestTarget,
+  topic: string,
+  index: number,
+): LeaderReplica | string {
   for (const broker of target.brokers()) {
     const partition = broker.replicas.partition(topic, index)
     if (typeof partition !== 'string') return { broker, partition }
@@ -76,7 +80,7 @@ export function findLeader(target: TestTarget, topic: string, index: number): Le
  * Returns the indexes of a topic's partitions.
  * @throws InvalidArgumentError if there is no such topic
  */
-export function partitionsOf(target: TestTarget, topic: string): number[] {
+export function partitionIndexesOf(target: TestTarget, topic: string): number[] {
   const found = target.image().topics.get(topic)
   if (found !== undefined) return [...found.partitions.keys()]
   throw new InvalidArgumentError(`there is no topic ${inspect(topic)}`, {

@@ -17,7 +17,11 @@ import {
   brokerSettingsAt,
   perBrokerFault,
 } from '../../internal-topics/configs/kafka-broker-settings.ts'
-import { atLeast, parseConfigValue, withoutBlanks } from '../../internal-topics/configs/type.ts'
+import {
+  atLeast,
+  parseConfigValue,
+  trimAsciiWhitespace,
+} from '../../internal-topics/configs/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './topic-manager.ts'
 
@@ -42,7 +46,7 @@ const THREAD_COUNTS = [
  * The minimum values that Kafka's brokers accept, for the configs whose definitions here have no
  * minimum.
  */
-const LEAST: Readonly<Record<string, number>> = {
+const MINIMUM_VALUES: Readonly<Record<string, number>> = {
   'background.threads': 1,
   'follower.replication.throttled.rate': 0,
   'leader.replication.throttled.rate': 0,
@@ -77,7 +81,7 @@ export function checkBroker(
       }),
     ) ??
     rangeFault(changes) ??
-    startFault(changes, level)
+    kafkaStartFault(changes, level)
   return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
 }
 
@@ -93,16 +97,16 @@ export function* kafkaBrokerFault(
   values: ConfigValues,
   level: number,
 ): Steps<string | undefined> {
-  const meant = new Map<string, string>()
-  yield* eachInSteps(values, ([name, text]) => meant.set(name, meantValue(name, text)))
-  return (yield* brokerFault(node, meant, level, () => undefined)) ?? rangeFault(meant)
+  const normalized = new Map<string, string>()
+  yield* eachInSteps(values, ([name, text]) => normalized.set(name, normalizedValue(name, text)))
+  return (yield* brokerFault(node, normalized, level, () => undefined)) ?? rangeFault(normalized)
 }
 
 /**
  * Turns any negative `log.retention.ms` into -1, because Kafka's brokers take it as unlimited.
  * Other values are returned unchanged.
  */
-export function meantValue(name: string, text: string): string {
+export function normalizedValue(name: string, text: string): string {
   return name === RETENTION && /^-0*[1-9]\d{0,18}$/.test(text.trim()) ? '-1' : text
 }
 
@@ -153,14 +157,14 @@ function* brokerFault(
 }
 
 function rangeFault(values: Changes): string | undefined {
-  for (const [name, least] of Object.entries(LEAST)) {
+  for (const [name, minimum] of Object.entries(MINIMUM_VALUES)) {
     const text = values.get(name)
     if (text === undefined) continue
     const key = {
       type: 'LONG',
       defaultValue: null,
       documentation: '',
-      check: atLeast(least),
+      check: atLeast(minimum),
     } as const
     const parsed = parseConfigValue(name, key, text)
     if ('error' in parsed) return parsed.error
@@ -173,7 +177,7 @@ function rangeFault(values: Changes): string | undefined {
  * Checks configs that have no effect in kafkats, but with which Kafka would not start, or would
  * drop all other dynamic configs. Kafka's defaults stand in for the current values.
  */
-function startFault(changes: Changes, level: number): string | undefined {
+function kafkaStartFault(changes: Changes, level: number): string | undefined {
   const settings = brokerSettingsAt(level)
   for (const name of THREAD_COUNTS) {
     const [count, current] = [Number(changes.get(name)), Number(settings.get(name)?.defaultValue)]
@@ -183,11 +187,11 @@ function startFault(changes: Changes, level: number): string | undefined {
     if (count > current * 2)
       return `${failed} not be greater than double the current value ${current}`
   }
-  const overrides = (changes.get(OVERRIDES) ?? '').split(',').map(withoutBlanks)
+  const overrides = (changes.get(OVERRIDES) ?? '').split(',').map(trimAsciiWhitespace)
   while (overrides.at(-1) === '') overrides.pop()
   if (!overrides.every((each) => Number(OVERRIDE.exec(each)?.[1]) <= MAX_INT32))
     return `${OVERRIDES} must be a list of host:count`
-  const reporters = withoutBlanks(changes.get(REPORTERS) ?? '')
+  const reporters = trimAsciiWhitespace(changes.get(REPORTERS) ?? '')
   if (reporters === '' || reporters === settings.get(REPORTERS)?.defaultValue) return undefined
   return `${REPORTERS} names a class that this broker cannot load`
 }

@@ -17,7 +17,7 @@ import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts
 import { groupConfigsAt } from '../config/group-config-table.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
-  isShown,
+  isDescribedWhenUnset,
   TOPIC_CONFIGS,
   topicConfigsAt,
 } from '../../internal-topics/configs/topic-config-table.ts'
@@ -85,7 +85,7 @@ export class ConfigDescriber {
    */
   topic(own: ConfigValues): ConfigDescription[] {
     const known = [...topicConfigsAt(this.#level)].filter(
-      ([name]) => isShown(name) || own.has(name),
+      ([name]) => isDescribedWhenUnset(name) || own.has(name),
     )
     const inOrder = known.sort(([a], [b]) => (a < b ? -1 : 1))
     return inOrder.map(([name, key]) => {
@@ -93,23 +93,23 @@ export class ConfigDescriber {
       const inherited = exact === undefined ? [] : this.#synonyms(exact, new Map())
       const ownValue = own.get(name)
       const value = ownValue ?? this.#config.topicDefaults[name] ?? key.defaultValue
-      const shown = value === null ? null : shownValue(name, key, value)
+      const displayValue = value === null ? null : formatValue(name, key, value)
       const synonyms =
         ownValue === undefined
           ? inherited
-          : [{ name, value: shown, source: CONFIG_SOURCES.topic }, ...inherited]
-      return describe(name, shown, key, { synonyms, readOnly: false })
+          : [{ name, value: displayValue, source: CONFIG_SOURCES.topic }, ...inherited]
+      return describe(name, displayValue, key, { synonyms, readOnly: false })
     })
   }
 
   /** Describes all settings of a group on which the values `own` are set. */
   group(own: ConfigValues): ConfigDescription[] {
-    return described(groupConfigsAt(this.#level), own, CONFIG_SOURCES.group, true)
+    return describeTable(groupConfigsAt(this.#level), own, CONFIG_SOURCES.group, true)
   }
 
   /** Describes all settings of a client metrics subscription on which the values `own` are set. */
   clientMetrics(own: ConfigValues): ConfigDescription[] {
-    return described(CLIENT_METRICS_CONFIGS, own, CONFIG_SOURCES.clientMetrics, false)
+    return describeTable(CLIENT_METRICS_CONFIGS, own, CONFIG_SOURCES.clientMetrics, false)
   }
 
   /** Describes all settings of this broker. */
@@ -164,7 +164,7 @@ export class ConfigDescriber {
       }
     }
     const own = synonyms[0]
-    const value = own === undefined || own.value === null ? null : shownValue(name, key, own.value)
+    const value = own === undefined || own.value === null ? null : formatValue(name, key, own.value)
     const type = kafka?.type ?? key.type
     return describe(name, value, { ...key, type }, { synonyms, readOnly: !key.isDynamic })
   }
@@ -217,14 +217,16 @@ function describeUnused(
   synonyms: readonly ConfigSynonym[],
 ): ConfigDescription {
   const isSensitive = type === 'PASSWORD'
-  const shown = isSensitive ? synonyms.map((each) => ({ ...each, value: null })) : synonyms
+  const visibleSynonyms = isSensitive
+    ? synonyms.map((each) => ({ ...each, value: null }))
+    : synonyms
   return {
     name,
-    value: shown[0]?.value ?? null,
-    source: shown[0]?.source ?? CONFIG_SOURCES.fallback,
+    value: visibleSynonyms[0]?.value ?? null,
+    source: visibleSynonyms[0]?.source ?? CONFIG_SOURCES.fallback,
     readOnly: altered === 'fixed',
     isSensitive,
-    synonyms: shown,
+    synonyms: visibleSynonyms,
     type: CONFIG_TYPES[type],
     documentation: null,
   }
@@ -234,7 +236,7 @@ function describeUnused(
  * Describes each setting in `table`, for a resource on which the values `own` are set.
  * @param hasDefaults whether a setting that is not set lists its default as a synonym
  */
-function described(
+function describeTable(
   table: ReadonlyMap<string, ConfigKey>,
   own: ConfigValues,
   source: number,
@@ -243,7 +245,7 @@ function described(
   return Array.from(table, ([name, key]) => {
     const synonyms: ConfigSynonym[] = []
     const text = own.get(name)
-    const value = shownValue(name, key, text ?? key.defaultValue ?? '')
+    const value = formatValue(name, key, text ?? key.defaultValue ?? '')
     if (text !== undefined) synonyms.push({ name, value, source })
     else if (hasDefaults) synonyms.push({ name, value, source: CONFIG_SOURCES.fallback })
     return describe(name, value, key, { synonyms, readOnly: false })
@@ -272,7 +274,7 @@ function describe(
  * Returns a value in Kafka's normal form, without extra whitespace. A value that does not parse is
  * returned unchanged.
  */
-function shownValue(name: string, key: ConfigKey, text: string): string {
+function formatValue(name: string, key: ConfigKey, text: string): string {
   const parsed = parseConfigValue(name, { ...key, check: undefined }, text)
   return 'error' in parsed ? text : printConfigValue(parsed.value)
 }

@@ -4,7 +4,7 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   apiError,
   attemptedInSteps,
-  isRefusal,
+  isApiFailure,
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
@@ -19,7 +19,7 @@ import type {
 } from '../../internal-topics/metadata/image.ts'
 import { checkTopicConfigs } from '../../internal-topics/configs/topic-config-table.ts'
 import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import type { NamedListener } from '../pending-listener.ts'
+import type { ListenerSpec } from '../pending-listener.ts'
 import { unenforcedRefusal } from '../security/unenforced-configs.ts'
 import { checkBroker } from './config-checks.ts'
 import { topicProperties } from './topic-manager.ts'
@@ -28,11 +28,11 @@ import { topicNameFault } from './names.ts'
 export type AlterableResource = ConfiguredResource
 
 /** New values by the names of the settings. Undefined removes a setting. */
-export type ConfigChanges = ReadonlyMap<string, string | undefined>
+export type ResourceConfigChanges = ReadonlyMap<string, string | undefined>
 
 export interface Alteration {
   readonly resource: AlterableResource
-  readonly changes: ConfigChanges
+  readonly changes: ResourceConfigChanges
 }
 
 /** The maximum length of a value in a record of the metadata log. */
@@ -50,14 +50,14 @@ export class ConfigManager {
   readonly #config: BrokerConfig
   readonly #metadata: MetadataStore
   readonly #logs: Pick<BrokerLogs, 'updateConfig'>
-  readonly #listeners: readonly NamedListener[]
+  readonly #listeners: readonly ListenerSpec[]
 
   constructor(options: {
     readonly config: BrokerConfig
     readonly metadata: MetadataStore
     readonly logs: Pick<BrokerLogs, 'updateConfig'>
     /** The listeners that the broker's settings apply to. */
-    readonly listeners: readonly NamedListener[]
+    readonly listeners: readonly ListenerSpec[]
   }) {
     this.#config = options.config
     this.#metadata = options.metadata
@@ -86,7 +86,7 @@ export class ConfigManager {
    * Validates changes to a resource's settings. Returns the error, or `NO_ERROR` if they are
    * allowed.
    */
-  check(resource: AlterableResource, changes: ConfigChanges): ApiError {
+  check(resource: AlterableResource, changes: ResourceConfigChanges): ApiError {
     const next = new Map(this.own(resource))
     for (const [name, value] of changes) {
       if (value === undefined) next.delete(name)
@@ -121,12 +121,12 @@ export class ConfigManager {
         })
       }),
     )
-    if (isRefusal(written)) return written
+    if (isApiFailure(written)) return written
     for (const { resource } of alterations) {
       const { type, name } = resource
       const all = this.#metadata.image.topics.keys()
       for (const topic of type === 'topic' ? [name] : type === 'broker' ? all : []) {
-        this.#follow(topic)
+        this.#updateLogsOf(topic)
         yield
       }
     }
@@ -147,7 +147,7 @@ export class ConfigManager {
   #check(
     { type, name }: AlterableResource,
     next: ConfigValues,
-    changes: ConfigChanges,
+    changes: ResourceConfigChanges,
   ): ApiError | undefined {
     switch (type) {
       case 'topic':
@@ -188,7 +188,7 @@ export class ConfigManager {
    * Refuses a broker-level `min.insync.replicas`, and the removal of the cluster-level one, while
    * eligible leader replicas (ELR) are enabled.
    */
-  #checkMinInsyncReplicas(node: string, changes: ConfigChanges): ApiError | undefined {
+  #checkMinInsyncReplicas(node: string, changes: ResourceConfigChanges): ApiError | undefined {
     if (!changes.has(MIN_INSYNC_REPLICAS)) return undefined
     if ((this.#metadata.image.features.get(ELR_FEATURE) ?? 0) < 1) return undefined
     if (node !== '') {
@@ -205,7 +205,7 @@ export class ConfigManager {
       : undefined
   }
 
-  #follow(topic: string): void {
+  #updateLogsOf(topic: string): void {
     const own = this.#metadata.image.topicConfigs.get(topic)
     this.#logs.updateConfig(topic, topicProperties(this.#config, own, topic))
   }

@@ -11,15 +11,15 @@ import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
  * A partition directory that was renamed with the suffix `-stray`, because it belongs to no topic
  * in the metadata.
  */
-export interface StrayFolder {
+export interface StrayDir {
   /** The directory's original name. */
   readonly name: string
   /** The directory's name after the rename. */
-  readonly aside: string
+  readonly retiredName: string
   /** The topic id in the directory's `partition.metadata`, or undefined if it has none. */
   readonly topicId: string | undefined
   /** The reason why the directory belongs to no topic, for the user. */
-  readonly why: string
+  readonly reason: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
 }
@@ -30,11 +30,11 @@ export interface StrayFolder {
  * renames the directories that belong to no topic.
  * @returns the renamed directories
  */
-export function reconcileFolders(
+export function reconcilePartitionDirs(
   topics: ReadonlyMap<string, TopicImage>,
   logs: BrokerLogs,
-): readonly StrayFolder[] {
-  const strays: StrayFolder[] = []
+): readonly StrayDir[] {
+  const strays: StrayDir[] = []
   for (const { topic, partition, topicId } of logs.partitions) {
     const known = topics.get(topic)
     const isOther = topicId !== undefined && topicId !== known?.topicId
@@ -45,14 +45,14 @@ export function reconcileFolders(
     if (managed === undefined) continue
     if (isStray) {
       const { logStartOffset, logEndOffset } = managed.log
-      const why =
+      const reason =
         known === undefined
           ? `the metadata has no topic ${topic}`
           : isOther
             ? `it has topic id ${topicId}, but the metadata has ${known.topicId}`
             : `the topic has ${known.partitions.length} partitions`
-      const aside = logs.setStray(managed)
-      strays.push({ name, aside, topicId, why, logStartOffset, logEndOffset })
+      const retiredName = logs.setStray(managed)
+      strays.push({ name, retiredName, topicId, reason, logStartOffset, logEndOffset })
     } else {
       orOffline(logs, managed, () => logs.setTopicId(managed, known.topicId))
     }
@@ -62,7 +62,8 @@ export function reconcileFolders(
     if (topic.name === METADATA_TOPIC) continue
     for (const partition of topic.partitions.keys()) {
       const wanted = { topic: topic.name, partition }
-      if (isMissing(logs, wanted)) orOffline(logs, wanted, () => logs.create(wanted, topic.topicId))
+      if (lacksPartitionDir(logs, wanted))
+        orOffline(logs, wanted, () => logs.create(wanted, topic.topicId))
     }
   }
   return strays
@@ -75,14 +76,14 @@ export function reconcileFolders(
  * @returns false if the partition already has its own log, so that nothing is to be created
  */
 export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId: string): boolean {
-  if (isMissing(logs, partition)) return true
+  if (lacksPartitionDir(logs, partition)) return true
   if (logs.logs.get(`${partition.topic}-${partition.partition}`)?.topicId === topicId) return false
   logs.setStray(partition)
   return true
 }
 
 /** Whether the partition has no directory yet. */
-export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
+export function lacksPartitionDir(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
   const key = `${topic}-${partition}`
   return !logs.logs.has(key) && !logs.offline.has(key)
 }

@@ -10,7 +10,7 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion, awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { isMissing, makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
+import { lacksPartitionDir, makeWayFor, reconcilePartitionDirs, type StrayDir } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { MetricNames } from './metric-names.ts'
@@ -43,7 +43,7 @@ const UNSYNCED_AT_ONCE = 64
 type Durability = 'at once' | 'awaited' | 'later'
 
 /** The options for adding partitions to a topic. */
-export interface Growth {
+export interface AddPartitionsOptions {
   /** The replicas of each new partition, if the request names them. A single node has no choice. */
   readonly assignments?: readonly (readonly number[])[] | undefined
 }
@@ -78,7 +78,7 @@ export class TopicManager {
   /** A lock for each internal topic, which is held while the topic is being created. */
   readonly #creations = new Map<InternalTopic, Semaphore>()
   /** The ids of the topics that have partitions whose directories could not be created. */
-  readonly #lackingLogs = new Set<string>()
+  readonly #topicsMissingLogs = new Set<string>()
   /** A hook that is called for each deleted topic, and returns the steps of its cleanup. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
 
@@ -136,7 +136,7 @@ export class TopicManager {
     try {
       yield* this.#makeLogs(topic, 0, partitionCount, durability)
     } catch (error) {
-      yield* this.#takeBack(topic, durability)
+      yield* this.#rollBackCreation(topic, durability)
       throw error
     }
     return topic
@@ -219,7 +219,7 @@ export class TopicManager {
    * that need it meanwhile wait until it is complete. In a cluster this only asks the controllers,
    * and the topic appears later.
    */
-  *internal(name: InternalTopic): Steps<void> {
+  *ensureInternal(name: InternalTopic): Steps<void> {
     const lock = this.#creations.get(name) ?? new Semaphore()
     this.#creations.set(name, lock)
     if (lock.isFull || !this.#metadata.image.topics.has(name))
@@ -231,9 +231,9 @@ export class TopicManager {
    * @returns the reason why the topic could not be created, such as a full disk, or undefined on
    * success
    */
-  *internalOrFailure(name: InternalTopic): Steps<KafkatsError | undefined> {
+  *tryEnsureInternal(name: InternalTopic): Steps<KafkatsError | undefined> {
     try {
-      yield* this.internal(name)
+      yield* this.ensureInternal(name)
       return undefined
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
@@ -248,7 +248,7 @@ export class TopicManager {
   }
 
   /** Deletes a topic whose creation has failed, because half a topic would be worse than none. */
-  *#takeBack(topic: TopicImage, durability: Durability): Steps<void> {
+  *#rollBackCreation(topic: TopicImage, durability: Durability): Steps<void> {
     try {
       yield* this.deleteInSteps(topic, durability)
     } catch {
@@ -270,7 +270,7 @@ export class TopicManager {
     } catch (error) {
       // The topic stays, but may lack logs: those that were deleted to free space, or those that
       // its creation failed to make.
-      if (this.#exists(topic)) this.#lackingLogs.add(topic.topicId)
+      if (this.#exists(topic)) this.#topicsMissingLogs.add(topic.topicId)
       throw error
     }
   }
@@ -325,7 +325,7 @@ export class TopicManager {
    */
   *finishDeletions(): Steps<void> {
     for (const name of [...this.#deletions.keys()]) yield* this.#finishDeletion(name)
-    yield* awaitInSteps(this.#logs.syncRoot())
+    yield* awaitInSteps(this.#logs.syncLogDir())
   }
 
   /**
@@ -358,7 +358,7 @@ export class TopicManager {
    * durable.
    */
   *#freeSpace(durability: Durability): Steps<void> {
-    if (durability !== 'at once') yield* awaitInSteps(this.#logs.syncRoot())
+    if (durability !== 'at once') yield* awaitInSteps(this.#logs.syncLogDir())
     try {
       yield* this.#logs.removeAllDeletedInSteps()
     } catch (error) {
@@ -404,7 +404,7 @@ export class TopicManager {
     try {
       yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, 'awaited')
     } catch (error) {
-      this.#lackingLogs.add(topicId)
+      this.#topicsMissingLogs.add(topicId)
       throw error
     }
     return true
@@ -415,20 +415,22 @@ export class TopicManager {
    */
   isChanging(topic: string, partition: number): boolean {
     const topicId = this.#metadata.image.topics.get(topic)?.topicId ?? ''
-    return isMissing(this.#logs, { topic, partition }) && !this.#lackingLogs.has(topicId)
+    return (
+      lacksPartitionDir(this.#logs, { topic, partition }) && !this.#topicsMissingLogs.has(topicId)
+    )
   }
 
   /**
    * Retries creating the logs of partitions that a disk failure has left without directories. Those
    * that still fail are kept for the next call.
    */
-  *makeLackingLogs(): Steps<void> {
-    for (const topicId of this.#lackingLogs) {
+  *createMissingLogs(): Steps<void> {
+    for (const topicId of this.#topicsMissingLogs) {
       const topic = this.#metadata.image.topicsById.get(topicId)
       try {
         if (topic !== undefined) yield* this.#makeMissing(topic)
         // Check again, because another failed deletion may have removed logs meanwhile.
-        if (topic === undefined || !this.#lacksLogs(topic)) this.#lackingLogs.delete(topicId)
+        if (topic === undefined || !this.#lacksLogs(topic)) this.#topicsMissingLogs.delete(topicId)
       } catch (error) {
         if (!(error instanceof StorageIoError)) throw error
       }
@@ -436,19 +438,19 @@ export class TopicManager {
   }
 
   #lacksLogs({ name: topic, partitions }: TopicImage): boolean {
-    return partitions.some((_, partition) => isMissing(this.#logs, { topic, partition }))
+    return partitions.some((_, partition) => lacksPartitionDir(this.#logs, { topic, partition }))
   }
 
   *#makeMissing(topic: TopicImage): Steps<void> {
     for (const partition of topic.partitions.keys()) {
-      if (!isMissing(this.#logs, { topic: topic.name, partition })) continue
+      if (!lacksPartitionDir(this.#logs, { topic: topic.name, partition })) continue
       yield* this.#makeLogs(topic, partition, partition + 1, 'awaited')
     }
   }
 
   /** Makes the partition directories match the metadata. See {@link reconcilePartitionDirs}. */
-  reconcile(): readonly StrayFolder[] {
-    return reconcileFolders(this.#metadata.image.topics, this.#logs)
+  reconcile(): readonly StrayDir[] {
+    return reconcilePartitionDirs(this.#metadata.image.topics, this.#logs)
   }
 }
 

@@ -9,8 +9,8 @@ import { InvalidConfigError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
-import { type BrokerConfig, isServed } from '../config/broker-config.ts'
-import { kafkaBrokerFault, logFault, meantValue } from './config-checks.ts'
+import { type BrokerConfig, isSupportedSetting } from '../config/broker-config.ts'
+import { kafkaBrokerFault, logFault, normalizedValue } from './config-checks.ts'
 import { topicProperties } from './topic-manager.ts'
 
 type Report = (error: InvalidConfigError) => void
@@ -19,7 +19,7 @@ type Report = (error: InvalidConfigError) => void
  * The values that replace a topic's unreadable cleanup and retention configs. They keep all
  * records, whereas the broker's defaults might remove records that were meant to stay.
  */
-const KEEPING: ConfigValues = new Map([
+const KEEP_ALL_RECORDS: ConfigValues = new Map([
   ['cleanup.policy', ''],
   ['retention.bytes', '-1'],
   ['retention.ms', '-1'],
@@ -52,7 +52,7 @@ export class UsableBrokerConfigs {
     const faults = new Set<string>()
     const take = (node: string, values: ConfigValues): Steps<void> =>
       eachInSteps(values, ([name, text]) => {
-        if (!isServed(name)) return
+        if (!isSupportedSetting(name)) return
         const fault =
           BROKER_CONFIGS.get(name)?.isDynamic === true
             ? runToCompletion(
@@ -60,7 +60,7 @@ export class UsableBrokerConfigs {
               )
             : 'it cannot be altered while a broker runs'
         const whose = node === '' ? 'all brokers' : `broker ${node}`
-        if (fault === undefined) usable.set(name, meantValue(name, text))
+        if (fault === undefined) usable.set(name, normalizedValue(name, text))
         else faults.add(`${name} of ${whose} is ignored: ${fault}`)
       })
     yield* take('', clusterConfigs)
@@ -89,7 +89,7 @@ export function usableTopicProperties(
   for (const [name, text] of own) {
     const fault = logFault(topicProperties(config, new Map(usable).set(name, text), topic))
     if (fault !== undefined) onIgnored?.(new InvalidConfigError(`${name} is ignored: ${fault}`))
-    const value = fault === undefined ? text : KEEPING.get(name)
+    const value = fault === undefined ? text : KEEP_ALL_RECORDS.get(name)
     if (value !== undefined) usable.set(name, value)
   }
   return topicProperties(config, usable, topic)

@@ -2,9 +2,9 @@ import type { ErrorName } from '../../base/error-codes.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { runSteps } from '../../base/concurrency/run-steps.ts'
 import { mapInSteps } from '../../base/concurrency/steps.ts'
-import { type Places, type WriteMarkers } from './markers.ts'
-import { outcomeOf } from './transitions.ts'
-import { eachPartition, type Transaction } from './transaction.ts'
+import { type MarkerPartitions, type WriteMarkers } from './markers.ts'
+import { preparedOutcomeOf } from './transitions.ts'
+import { flattenPartitions, type Transaction } from './transaction.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 const FIRST_RETRY_MS = 100
@@ -47,7 +47,7 @@ interface Job {
    * The partitions that still lack their marker. It is undefined until the transaction's partitions
    * have been listed.
    */
-  left: Places | undefined
+  remaining: MarkerPartitions | undefined
   retryMs: number
   readonly timer: RestartableTimer
 }
@@ -91,43 +91,48 @@ export class TransactionCompletion {
     const job: Job = {
       transaction,
       coordinatorEpoch,
-      left: undefined,
+      remaining: undefined,
       retryMs: FIRST_RETRY_MS,
       timer: new RestartableTimer(this.#clock),
     }
     this.#jobs.set(transaction.transactionalId, job)
-    const run = (left: Places): void => {
-      job.left = left
+    const run = (remaining: MarkerPartitions): void => {
+      job.remaining = remaining
       if (this.#jobs.get(transaction.transactionalId) === job) this.#run(job)
     }
     const listed = runSteps(
       LANES.markers,
-      mapInSteps(eachPartition(transaction.partitions), (place) => place),
+      mapInSteps(flattenPartitions(transaction.partitions), (place) => place),
     )
     if (listed instanceof Promise) listed.then(run).catch(this.#onFailure)
     else run(listed)
   }
 
   #run(job: Job): void {
-    const { transaction, coordinatorEpoch, left } = job
-    if (this.#holds.size > 0 || left === undefined) return
+    const { transaction, coordinatorEpoch, remaining } = job
+    if (this.#holds.size > 0 || remaining === undefined) return
     const { producerId, producerEpoch } = transaction
-    const marker = { producerId, producerEpoch, coordinatorEpoch, outcome: outcomeOf(transaction) }
-    const answers = this.#write(transaction, left, marker)
+    const marker = {
+      producerId,
+      producerEpoch,
+      coordinatorEpoch,
+      outcome: preparedOutcomeOf(transaction),
+    }
+    const answers = this.#write(transaction, remaining, marker)
     if (!(answers instanceof Promise)) {
-      this.#written(job, left, answers)
+      this.#written(job, remaining, answers)
       return
     }
     answers
       .catch((error: unknown) => {
         this.#onFailure(error)
-        return left.map((): ErrorName => 'UNKNOWN_SERVER_ERROR')
+        return remaining.map((): ErrorName => 'UNKNOWN_SERVER_ERROR')
       })
-      .then((each) => this.#written(job, left, each))
+      .then((each) => this.#written(job, remaining, each))
       .catch(this.#onFailure)
   }
 
-  #written(job: Job, asked: Places, answers: readonly ErrorName[]): void {
+  #written(job: Job, asked: MarkerPartitions, answers: readonly ErrorName[]): void {
     const { transaction } = job
     const { transactionalId } = transaction
     // The job may have been dropped meanwhile, because another broker has become the coordinator.
@@ -136,9 +141,12 @@ export class TransactionCompletion {
     const failed = asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR'))
     // The release of a hold can start a second attempt while one is running. A partition then
     // remains only if both have failed for it.
-    job.left = job.left === asked ? failed : failed.filter((place) => job.left?.includes(place))
+    job.remaining =
+      job.remaining === asked ? failed : failed.filter((place) => job.remaining?.includes(place))
     if ([...errors].some((error) => FENCED.has(error))) {
-      this.#onFailure(stuck(transaction, errors, 'is not retried until the broker restarts'))
+      this.#onFailure(
+        stuckTransactionError(transaction, errors, 'is not retried until the broker restarts'),
+      )
       return
     }
     if (errors.size === 0) {
@@ -150,7 +158,9 @@ export class TransactionCompletion {
       errors.add(error)
     }
     if (job.retryMs === FIRST_RETRY_MS) {
-      this.#onFailure(stuck(transaction, errors, 'is tried again until it is complete'))
+      this.#onFailure(
+        stuckTransactionError(transaction, errors, 'is tried again until it is complete'),
+      )
     }
     job.timer.start(job.retryMs, () => this.#run(job), LANES.markerRetries)
     job.retryMs = Math.min(job.retryMs * 2, LONGEST_RETRY_MS)
@@ -180,7 +190,7 @@ export class TransactionCompletion {
   isWritingTo(topic: string): boolean {
     if (this.#holds.size > 0) return false
     return [...this.#jobs.values()].some(
-      ({ left }) => left?.some((place) => place.topic === topic) ?? true,
+      ({ remaining }) => remaining?.some((place) => place.topic === topic) ?? true,
     )
   }
 
@@ -197,7 +207,11 @@ export class TransactionCompletion {
   }
 }
 
-function stuck(transaction: Transaction, errors: ReadonlySet<ErrorName>, then: string): Error {
+function stuckTransactionError(
+  transaction: Transaction,
+  errors: ReadonlySet<ErrorName>,
+  then: string,
+): Error {
   const { transactionalId, state } = transaction
   return new Error(
     `the transaction of ${JSON.stringify(transactionalId)} is in ${state} and ${then}: ${[...errors].join(', ')}`,

@@ -1,7 +1,12 @@
 import type { ErrorName } from '../../base/error-codes.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
+import {
+  withGuardedTimers,
+  RestartableTimer,
+  SYSTEM_CLOCK,
+  type Clock,
+} from '../scheduling/clock.ts'
 import { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
@@ -29,7 +34,7 @@ import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import {
   type MarkerAppends,
-  type Written,
+  type MarkerWriteResult,
   TransactionMarkers,
   type Marker,
   type WriteMarkers,
@@ -37,7 +42,7 @@ import {
 import { transactionRecord } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
-  eachPartition,
+  flattenPartitions,
   isPrepared,
   type ClientTransactionVersion,
   partitionCount,
@@ -121,9 +126,9 @@ export class TransactionCoordinator {
   readonly #completion: TransactionCompletion
   readonly #patterns = new TopicPatterns()
   readonly #onFailure: (error: unknown) => void
-  readonly #loader: RestartableTimer
-  readonly #timeouts: RestartableTimer
-  readonly #expiry: RestartableTimer
+  readonly #loadTimer: RestartableTimer
+  readonly #timeoutTimer: RestartableTimer
+  readonly #expiryTimer: RestartableTimer
   /**
    * The time that has been spent on resuming loaded transactions since the last pause. It is shared
    * by all partitions, because one request may load many.
@@ -132,7 +137,7 @@ export class TransactionCoordinator {
 
   constructor(options: TransactionCoordinatorOptions) {
     const { onFailure = () => undefined } = options
-    const clock = guarded(options.clock ?? SYSTEM_CLOCK, onFailure)
+    const clock = withGuardedTimers(options.clock ?? SYSTEM_CLOCK, onFailure)
     this.#config = options.config
     this.#image = options.image
     this.#producerIds = options.producerIds
@@ -152,14 +157,14 @@ export class TransactionCoordinator {
     this.#table = new TransactionTable({
       log: new TransactionLog({ ...options, clock }),
       onLoaded: (partition, all) => this.#inBackground(this.#resume(partition, all)),
-      onWaiting: () => {
-        if (!this.#loader.isRunning) this.#loadRest()
+      onBackgroundWork: () => {
+        if (!this.#loadTimer.isRunning) this.#loadRest()
       },
       onFailure,
     })
-    this.#loader = new RestartableTimer(clock)
-    this.#timeouts = new RestartableTimer(clock)
-    this.#expiry = new RestartableTimer(clock)
+    this.#loadTimer = new RestartableTimer(clock)
+    this.#timeoutTimer = new RestartableTimer(clock)
+    this.#expiryTimer = new RestartableTimer(clock)
   }
 
   /**
@@ -172,20 +177,20 @@ export class TransactionCoordinator {
     const abortMs = this.#config.number(
       'transaction.abort.timed.out.transaction.cleanup.interval.ms',
     )
-    this.#timeouts.every(abortMs, () => {
+    this.#timeoutTimer.every(abortMs, () => {
       // A partition that could not be opened or read may work by now.
-      this.#table.forgetRefusals()
+      this.#table.retryFailedLoads()
       this.#loadRest()
       this.abortTimedOut()
     })
     const expiryMs = this.#config.number(
       'transaction.remove.expired.transaction.cleanup.interval.ms',
     )
-    this.#expiry.every(expiryMs, () => this.removeExpired())
+    this.#expiryTimer.every(expiryMs, () => this.removeExpired())
   }
 
   #loadRest(): void {
-    if (!this.#table.isClosed) this.#loader.repeat(() => this.#table.loadNext())
+    if (!this.#table.isClosed) this.#loadTimer.repeat(() => this.#table.loadNext())
   }
 
   /**
@@ -210,7 +215,7 @@ export class TransactionCoordinator {
     this.#table.close()
     this.#completion.close()
     this.#patterns.close()
-    for (const timer of [this.#loader, this.#timeouts, this.#expiry]) timer.stop()
+    for (const timer of [this.#loadTimer, this.#timeoutTimer, this.#expiryTimer]) timer.stop()
   }
 
   /**
@@ -235,20 +240,20 @@ export class TransactionCoordinator {
     if (timeoutMs <= 0 || timeoutMs > this.#config.number('transaction.max.timeout.ms')) {
       return { error: 'INVALID_TRANSACTION_TIMEOUT' }
     }
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     if (typeof partition === 'string') return { error: partition }
     const known = this.#table.get(partition, transactionalId)
     const isFull = this.#table.size >= this.#config.number('kafkats.max.transactional.ids')
     if (known === undefined && (isFull || isLongName(transactionalId))) {
       return { error: 'POLICY_VIOLATION' }
     }
-    const decision = this.#deciding(() => initProducerId(known, request, this.#circumstances))
+    const decision = this.#tryDecide(() => initProducerId(known, request, this.#transitionContext))
     if ('isOngoing' in decision && known !== undefined) {
       return { error: this.#fence(partition, known) ?? 'CONCURRENT_TRANSACTIONS' }
     }
     if (!('next' in decision))
       return 'error' in decision ? decision : { error: 'INVALID_TXN_STATE' }
-    const error = this.#move(partition, decision.next)
+    const error = this.#writeTransition(partition, decision.next)
     return error === undefined ? producerAfter(decision.next) : { error }
   }
 
@@ -265,7 +270,7 @@ export class TransactionCoordinator {
   ): ErrorName {
     if (transactionalId === '') return 'INVALID_REQUEST'
     if (!this.#supports(request.clientVersion)) return 'UNSUPPORTED_VERSION'
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     if (typeof partition === 'string') return partition
     const known = this.#table.get(partition, transactionalId)
     const decision = addPartitions(known, request, this.#now)
@@ -273,7 +278,9 @@ export class TransactionCoordinator {
     if (!('next' in decision)) return 'NONE'
     const { partitions } = decision.next
     const isTooWide = partitions.size > MAX_TOPICS || partitionCount(partitions) > MAX_PARTITIONS
-    return isTooWide ? 'POLICY_VIOLATION' : (this.#move(partition, decision.next) ?? 'NONE')
+    return isTooWide
+      ? 'POLICY_VIOLATION'
+      : (this.#writeTransition(partition, decision.next) ?? 'NONE')
   }
 
   /**
@@ -285,7 +292,7 @@ export class TransactionCoordinator {
     producer: ProducerIdAndEpoch,
   ): Refused | ((topic: string, partition: number) => boolean) {
     if (transactionalId === '') return { error: 'INVALID_REQUEST' }
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     if (typeof partition === 'string') return { error: partition }
     return verifyPartitions(this.#table.get(partition, transactionalId), producer)
   }
@@ -303,10 +310,10 @@ export class TransactionCoordinator {
   ): ProducerAnswer {
     if (transactionalId === '') return { error: 'INVALID_REQUEST' }
     if (!this.#supports(request.clientVersion)) return { error: 'UNSUPPORTED_VERSION' }
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     if (typeof partition === 'string') return { error: partition }
     const known = this.#table.get(partition, transactionalId)
-    const decision = this.#deciding(() => endTransaction(known, request, this.#circumstances))
+    const decision = this.#tryDecide(() => endTransaction(known, request, this.#transitionContext))
     if ('error' in decision) return decision
     if (!('next' in decision)) return producerAfter(decision.unchanged)
     return this.#prepare(partition, decision.next) ?? producerAfter(decision.next)
@@ -411,7 +418,7 @@ export class TransactionCoordinator {
     // A read-only broker may lack the topic. It then has no ids, and neither has any other
     // coordinator.
     if (this.#table.log.partitionCount === 0) return undefined
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     return typeof partition === 'string' ? partition : this.#table.get(partition, transactionalId)
   }
 
@@ -436,7 +443,7 @@ export class TransactionCoordinator {
   prepareMarkers(transactionalId: string): Promise<unknown> | undefined {
     const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
     return known?.state === 'Ongoing'
-      ? this.#markers.prepare(eachPartition(known.partitions))
+      ? this.#markers.prepare(flattenPartitions(known.partitions))
       : undefined
   }
 
@@ -444,7 +451,7 @@ export class TransactionCoordinator {
    * Writes a marker that a WriteTxnMarkers request asks for, regardless of the coordinator's state
    * of the transaction.
    */
-  writeMarker(topic: string, partition: number, marker: Marker): Written {
+  writeMarker(topic: string, partition: number, marker: Marker): MarkerWriteResult {
     return this.#table.isClosed
       ? 'NOT_LEADER_OR_FOLLOWER'
       : this.#markers.write(topic, partition, marker)
@@ -473,7 +480,7 @@ export class TransactionCoordinator {
    * @returns false if the id has no open transaction, or if the abort could not be written
    */
   timeOut(transactionalId: string): boolean {
-    const partition = this.#table.place(transactionalId)
+    const partition = this.#table.resolvePartition(transactionalId)
     if (typeof partition === 'string' || this.#readOnly) return false
     const known = this.#table.get(partition, transactionalId)
     return known?.state === 'Ongoing' && this.#fence(partition, known) === undefined
@@ -483,7 +490,7 @@ export class TransactionCoordinator {
     return BigInt(this.#clock.now())
   }
 
-  get #circumstances(): { readonly now: bigint; readonly nextProducerId: () => bigint } {
+  get #transitionContext(): { readonly now: bigint; readonly nextProducerId: () => bigint } {
     return { now: this.#now, nextProducerId: () => this.#producerIds.next() }
   }
 
@@ -491,7 +498,7 @@ export class TransactionCoordinator {
    * Runs a decision that may need a new producer id. If no block of ids can be reserved, the client
    * is told to retry, as in Kafka.
    */
-  #deciding<D>(decide: () => D): D | Refused {
+  #tryDecide<D>(decide: () => D): D | Refused {
     try {
       return decide()
     } catch (error) {
@@ -502,12 +509,12 @@ export class TransactionCoordinator {
   }
 
   #fence(partition: number, transaction: Transaction): ErrorName | undefined {
-    const fenced = this.#deciding(() => fence(transaction, this.level, this.#circumstances))
+    const fenced = this.#tryDecide(() => fence(transaction, this.level, this.#transitionContext))
     return 'error' in fenced ? fenced.error : this.#prepare(partition, fenced)?.error
   }
 
   #prepare(partition: number, prepared: Transaction): Refused | undefined {
-    const error = this.#move(partition, prepared)
+    const error = this.#writeTransition(partition, prepared)
     if (error !== undefined) return { error }
     this.#completion.begin(prepared, this.#table.log.coordinatorEpoch(partition))
     return undefined
@@ -517,7 +524,7 @@ export class TransactionCoordinator {
    * Writes the record of an id's next state, and updates the table only if that succeeds.
    * @returns the error for the client, or undefined on success
    */
-  #move(partition: number, next: Transaction): ErrorName | undefined {
+  #writeTransition(partition: number, next: Transaction): ErrorName | undefined {
     const before = this.#table.get(partition, next.transactionalId)
     const addedBytes = sizeOfTransaction(next) - sizeOfTransaction(before)
     if (addedBytes > 0 && this.#table.bytes + addedBytes > this.#maxBytes) return 'POLICY_VIOLATION'
@@ -530,9 +537,9 @@ export class TransactionCoordinator {
   }
 
   #complete(prepared: Transaction): ErrorName | undefined {
-    const partition = this.#table.place(prepared.transactionalId)
+    const partition = this.#table.resolvePartition(prepared.transactionalId)
     if (typeof partition === 'string') return partition
-    return this.#move(partition, complete(prepared, this.#now))
+    return this.#writeTransition(partition, complete(prepared, this.#now))
   }
 
   /**

@@ -74,12 +74,13 @@ export class TransactionLog extends CoordinatorLog {
   *appendTombstones(
     partition: number,
     transactions: readonly Transaction[],
-    isDoomed: (transaction: Transaction) => boolean,
+    shouldDelete: (transaction: Transaction) => boolean,
     onGone: (transaction: Transaction) => void,
   ): Generator<void, void, void> {
     yield* appendInBatches(transactions, {
-      mostBytes: Math.min(TOMBSTONE_BATCH_BYTES, this.#maxBatchBytes(partition)),
-      recordOf: (each) => (isDoomed(each) ? transactionTombstone(each.transactionalId) : undefined),
+      maxBytes: Math.min(TOMBSTONE_BATCH_BYTES, this.#maxBatchBytes(partition)),
+      recordOf: (each) =>
+        shouldDelete(each) ? transactionTombstone(each.transactionalId) : undefined,
       append: (records, gone) => {
         if (this.#append(partition, records) !== undefined) return false
         for (const each of gone) onGone(each)

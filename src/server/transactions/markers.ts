@@ -4,7 +4,7 @@ import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Clock } from '../scheduling/clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { PartitionAppends, ReplicaManager } from '../replicas/replica-manager.ts'
-import type { AppendResult } from '../replicas/replica-appender.ts'
+import type { PartitionAppendResult } from '../replicas/replica-appender.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { runInBackground } from '../scheduling/background.ts'
@@ -31,7 +31,7 @@ const ALWAYS_AT_ONCE = 4
  * The maximum number of markers to `__consumer_offsets` that are written without a pause. The event
  * loop itself flushes these if `flush.messages` requires it.
  */
-const OF_OFFSETS_AT_ONCE = 4
+const OFFSETS_MARKERS_AT_ONCE = 4
 /**
  * The number of markers waiting for the disk above which each transaction writes only one at a
  * time.
@@ -43,10 +43,10 @@ export const MARKER_BYTES = 78
 export type MarkerAppends = PartitionAppends &
   Pick<ReplicaManager, 'appendAndFlush' | 'isUnopened' | 'producers' | 'prepareAppend'>
 
-export type Places = readonly { readonly topic: string; readonly partition: number }[]
+export type MarkerPartitions = readonly { readonly topic: string; readonly partition: number }[]
 
 /** The result of writing a marker. It is a promise if the marker has to wait for the disk. */
-export type Written = ErrorName | Promise<ErrorName>
+export type MarkerWriteResult = ErrorName | Promise<ErrorName>
 
 /** A control record that ends a producer's transaction in one partition. */
 export interface Marker {
@@ -64,7 +64,7 @@ export interface Marker {
  */
 export type WriteMarkers = (
   prepared: Transaction,
-  partitions: Places,
+  partitions: MarkerPartitions,
   marker: Marker,
 ) => readonly ErrorName[] | Promise<readonly ErrorName[]>
 
@@ -100,13 +100,13 @@ export class TransactionMarkers {
    * later turns of the event loop, and the producer gets CONCURRENT_TRANSACTIONS until they are
    * done.
    */
-  writeAll(partitions: Places, marker: Marker): ReturnType<WriteMarkers> {
+  writeAll(partitions: MarkerPartitions, marker: Marker): ReturnType<WriteMarkers> {
     const areFew =
       partitions.length <= MARKERS_AT_ONCE &&
-      partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OF_OFFSETS_AT_ONCE &&
+      partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OFFSETS_MARKERS_AT_ONCE &&
       this.#waitingCount <= MANY_WAITING &&
       !this.#hasUnopened(partitions)
-    const answers: Written[] = []
+    const answers: MarkerWriteResult[] = []
     if (areFew && this.prepare(partitions) === undefined) {
       const endMs = this.#clock.now() + AT_ONCE_MS
       for (const { topic, partition } of partitions) {
@@ -120,7 +120,11 @@ export class TransactionMarkers {
     return runInBackground(steps, undefined, LANES.markers).then(() => whenWritten(answers))
   }
 
-  *#writeInSteps(partitions: Places, marker: Marker, answers: Written[]): Steps<void> {
+  *#writeInSteps(
+    partitions: MarkerPartitions,
+    marker: Marker,
+    answers: MarkerWriteResult[],
+  ): Steps<void> {
     for (const each of partitions) {
       yield this.#prepareOne(each)
       const written = this.write(each.topic, each.partition, marker)
@@ -134,8 +138,8 @@ export class TransactionMarkers {
    * a log. Returns a promise to wait for, or undefined if they are ready or too many to be written
    * without a pause anyway.
    */
-  prepare(partitions: Iterable<Places[number]>): Promise<unknown> | undefined {
-    const few: Places[number][] = []
+  prepare(partitions: Iterable<MarkerPartitions[number]>): Promise<unknown> | undefined {
+    const few: MarkerPartitions[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
     const prepareOne = this.#prepareOne
     if (this.#hasUnopened(few)) {
@@ -148,7 +152,10 @@ export class TransactionMarkers {
     return waits.length === 0 ? undefined : Promise.all(waits)
   }
 
-  readonly #prepareOne = ({ topic, partition }: Places[number]): Promise<void> | undefined => {
+  readonly #prepareOne = ({
+    topic,
+    partition,
+  }: MarkerPartitions[number]): Promise<void> | undefined => {
     const key = partitionKey(topic, partition)
     const preparing =
       this.#preparing.get(key) ??
@@ -159,7 +166,7 @@ export class TransactionMarkers {
     return preparing
   }
 
-  #hasUnopened(partitions: Places): boolean {
+  #hasUnopened(partitions: MarkerPartitions): boolean {
     return partitions.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))
   }
 
@@ -168,7 +175,7 @@ export class TransactionMarkers {
    * @returns `NONE` if the marker is in the log, or was skipped because the limit on producers is
    * reached, and otherwise the error
    */
-  write(topic: string, partition: number, marker: Marker): Written {
+  write(topic: string, partition: number, marker: Marker): MarkerWriteResult {
     const { producerId, producerEpoch, coordinatorEpoch, outcome, transactionVersion } = marker
     const target = this.#replicas.partition(topic, partition)
     if (typeof target === 'string') return target
@@ -199,14 +206,14 @@ export class TransactionMarkers {
   }
 }
 
-function errorOf({ errorCode }: AppendResult): ErrorName {
+function errorOf({ errorCode }: PartitionAppendResult): ErrorName {
   return errorName(errorCode)
 }
 
 /** Waits for all results, without creating a promise for each that is already known. */
-async function whenWritten(all: readonly Written[]): Promise<readonly ErrorName[]> {
-  const late = (await Promise.all(all.filter((each) => typeof each !== 'string'))).values()
+async function whenWritten(all: readonly MarkerWriteResult[]): Promise<readonly ErrorName[]> {
+  const awaited = (await Promise.all(all.filter((each) => typeof each !== 'string'))).values()
   return all.map((each) =>
-    typeof each === 'string' ? each : (late.next().value ?? 'UNKNOWN_SERVER_ERROR'),
+    typeof each === 'string' ? each : (awaited.next().value ?? 'UNKNOWN_SERVER_ERROR'),
   )
 }

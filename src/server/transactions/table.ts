@@ -24,8 +24,8 @@ export class TransactionTable {
   readonly log: TransactionLog
   readonly #loader: CoordinatorLoader<PartitionState>
   /** The partitions that failed to load because of an I/O error, which may not last. */
-  readonly #refused = new Set<number>()
-  readonly #onWaiting: () => void
+  readonly #failedLoads = new Set<number>()
+  readonly #onBackgroundWork: () => void
   #isClosed = false
 
   constructor(options: {
@@ -33,12 +33,12 @@ export class TransactionTable {
     /** Called with the transactional ids of a partition that was read to its end. */
     readonly onLoaded: (partition: number, transactions: readonly Transaction[]) => void
     /** Called when there is work for {@link loadNext}. */
-    readonly onWaiting: () => void
+    readonly onBackgroundWork: () => void
     /** Called with the error that made a partition unreadable. */
     readonly onFailure: (error: unknown) => void
   }) {
     this.log = options.log
-    this.#onWaiting = options.onWaiting
+    this.#onBackgroundWork = options.onBackgroundWork
     this.#loader = new CoordinatorLoader<PartitionState>({
       partitionCount: () => this.log.partitionCount,
       serves: (partition) => this.log.serves(partition),
@@ -54,7 +54,7 @@ export class TransactionTable {
       // A partition with an unreadable record is not served, because a coordinator that does not
       // know the newest state of an id could commit a transaction that was aborted.
       onError: (partition, state, error) => {
-        if (isTransientFailure(error)) this.#refused.add(partition)
+        if (isTransientFailure(error)) this.#failedLoads.add(partition)
         state.transactions.clear()
         state.bytes = 0
         options.onFailure(error)
@@ -89,7 +89,7 @@ export class TransactionTable {
    * Returns the id's partition if it is loaded and served here, and otherwise the error for the
    * client. This starts loading the partition if necessary.
    */
-  place(transactionalId: string): number | ErrorName {
+  resolvePartition(transactionalId: string): number | ErrorName {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(transactionalId)
     if (partition === undefined) return 'COORDINATOR_NOT_AVAILABLE'
@@ -97,7 +97,7 @@ export class TransactionTable {
     const status = this.#loader.demand(partition)
     if (status === 'loaded') return partition
     if (status === 'failed') return 'KAFKA_STORAGE_ERROR'
-    this.#onWaiting()
+    this.#onBackgroundWork()
     return 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
@@ -165,12 +165,12 @@ export class TransactionTable {
   unload(partition: number): readonly string[] {
     const ids = [...(this.#loader.loads.get(partition)?.state?.transactions.keys() ?? [])]
     this.#loader.unload(partition)
-    this.#refused.delete(partition)
+    this.#failedLoads.delete(partition)
     return ids
   }
 
   /** Unloads the partitions whose load failed with an I/O error, so that they are loaded again. */
-  forgetRefusals(): void {
-    for (const partition of this.#refused) this.unload(partition)
+  retryFailedLoads(): void {
+    for (const partition of this.#failedLoads) this.unload(partition)
   }
 }

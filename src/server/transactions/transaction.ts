@@ -1,7 +1,7 @@
 import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 
 /** The states that a transactional id can have in this coordinator and in its records. */
-export type TransactionState = Exclude<
+export type LiveTransactionState = Exclude<
   (typeof TRANSACTION_STATES)[number],
   'Dead' | 'PrepareEpochFence'
 >
@@ -9,7 +9,7 @@ export type TransactionState = Exclude<
 /** The names of all of Kafka's states, by which clients may filter a listing. */
 export const STATE_NAMES: ReadonlySet<string> = new Set(TRANSACTION_STATES)
 
-export function stateId(state: TransactionState): number {
+export function stateId(state: LiveTransactionState): number {
   return TRANSACTION_STATES.indexOf(state)
 }
 
@@ -17,7 +17,7 @@ export function stateId(state: TransactionState): number {
  * Returns the state with a record's status number, or undefined for a number that no record of a
  * live transactional id carries.
  */
-export function stateOfId(id: number): TransactionState | undefined {
+export function stateOfId(id: number): LiveTransactionState | undefined {
   const state = TRANSACTION_STATES[id]
   return state === 'Dead' || state === 'PrepareEpochFence' ? undefined : state
 }
@@ -60,7 +60,7 @@ export interface Transaction {
    */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
-  readonly state: TransactionState
+  readonly state: LiveTransactionState
   readonly partitions: TopicPartitions
   /**
    * The time at which the transaction got its first partition, in epoch milliseconds, or −1 in the
@@ -125,7 +125,7 @@ export function sizeOfTransaction(transaction: Transaction | undefined): number 
 }
 
 /** Iterates over all partitions, with the topics in the order in which they were added. */
-export function* eachPartition(
+export function* flattenPartitions(
   partitions: TopicPartitions,
 ): Generator<{ readonly topic: string; readonly partition: number }, void, void> {
   for (const [topic, indexes] of partitions) {

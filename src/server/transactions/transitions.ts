@@ -44,7 +44,7 @@ export interface Refused {
 }
 
 /** The decision that the id changes to the state `next`, whose record must be written first. */
-export interface Moved {
+export interface Transition {
   readonly next: Transaction
 }
 
@@ -53,7 +53,7 @@ export interface Unchanged {
   readonly unchanged: Transaction
 }
 
-export interface Circumstances {
+export interface TransitionContext {
   /** The current time, in epoch milliseconds. */
   readonly now: bigint
   /** Reserves a producer id. */
@@ -68,7 +68,7 @@ function isExhausted(epoch: number): boolean {
   return epoch >= EXHAUSTED_EPOCH
 }
 
-function moved(before: Transaction, now: bigint, changes: Partial<Transaction>): Transaction {
+function nextState(before: Transaction, now: bigint, changes: Partial<Transaction>): Transaction {
   return {
     ...before,
     previousProducerId: before.producerId,
@@ -82,7 +82,7 @@ function moved(before: Transaction, now: bigint, changes: Partial<Transaction>):
 function newTransaction(
   transactionalId: string,
   timeoutMs: number,
-  { now, nextProducerId }: Circumstances,
+  { now, nextProducerId }: TransitionContext,
 ): Transaction {
   return {
     transactionalId,
@@ -113,11 +113,11 @@ export function initProducerId(
     readonly timeoutMs: number
     readonly expected: ProducerIdAndEpoch | undefined
   },
-  circumstances: Circumstances,
-): Refused | Moved | { readonly isOngoing: true } {
+  context: TransitionContext,
+): Refused | Transition | { readonly isOngoing: true } {
   const { transactionalId, timeoutMs, expected } = request
-  const { now, nextProducerId } = circumstances
-  const current = known ?? newTransaction(transactionalId, timeoutMs, circumstances)
+  const { now, nextProducerId } = context
+  const current = known ?? newTransaction(transactionalId, timeoutMs, context)
   const { producerEpoch, lastProducerEpoch } = current
   if (isPrepared(current)) return refused('CONCURRENT_TRANSACTIONS')
   const isKnownProducer =
@@ -128,8 +128,8 @@ export function initProducerId(
   if (!isKnownProducer) return refused('PRODUCER_FENCED')
   if (current.state === 'Ongoing') return { isOngoing: true }
 
-  const begin = (changes: Partial<Transaction>): Moved => ({
-    next: moved(current, now, {
+  const begin = (changes: Partial<Transaction>): Transition => ({
+    next: nextState(current, now, {
       state: 'Empty',
       partitions: NO_PARTITIONS,
       startMs: -1n,
@@ -179,7 +179,7 @@ export function addPartitions(
     readonly clientVersion: ClientTransactionVersion
   },
   now: bigint,
-): Refused | Moved | Unchanged {
+): Refused | Transition | Unchanged {
   const refusal = refusalOf(current, request)
   if (refusal !== undefined || current === undefined) {
     return refusal ?? refused('INVALID_PRODUCER_ID_MAPPING')
@@ -189,7 +189,7 @@ export function addPartitions(
   const partitions = withPartitions(before, request.partitions)
   if (isOngoing && partitions === before) return { unchanged: current }
   return {
-    next: moved(current, now, {
+    next: nextState(current, now, {
       state: 'Ongoing',
       partitions,
       startMs: isOngoing ? current.startMs : now,
@@ -224,24 +224,24 @@ export function endTransaction(
     readonly outcome: Outcome
     readonly clientVersion: ClientTransactionVersion
   },
-  circumstances: Circumstances,
-): Refused | Moved | Unchanged {
+  context: TransitionContext,
+): Refused | Transition | Unchanged {
   return request.clientVersion === 2
-    ? endWithBump(current, request, circumstances)
-    : endWithoutBump(current, request, circumstances.now)
+    ? endWithBump(current, request, context)
+    : endWithoutBump(current, request, context.now)
 }
 
 function endWithoutBump(
   current: Transaction | undefined,
   request: ProducerIdAndEpoch & { readonly outcome: Outcome },
   now: bigint,
-): Refused | Moved | Unchanged {
+): Refused | Transition | Unchanged {
   const { outcome } = request
   if (current?.producerId !== request.producerId) return refused('INVALID_PRODUCER_ID_MAPPING')
   if (current.producerEpoch !== request.producerEpoch) return refused('PRODUCER_FENCED')
   if (isPrepared(current)) return refused('CONCURRENT_TRANSACTIONS')
   if (current.state === 'Ongoing') {
-    return { next: moved(current, now, { state: preparedBy(outcome), clientVersion: 0 }) }
+    return { next: nextState(current, now, { state: preparedBy(outcome), clientVersion: 0 }) }
   }
   return current.state === completedBy(outcome)
     ? { unchanged: current }
@@ -251,8 +251,8 @@ function endWithoutBump(
 function endWithBump(
   current: Transaction | undefined,
   request: ProducerIdAndEpoch & { readonly outcome: Outcome },
-  circumstances: Circumstances,
-): Refused | Moved | Unchanged {
+  context: TransitionContext,
+): Refused | Transition | Unchanged {
   const { outcome, producerId, producerEpoch } = request
   if (current === undefined) return refused('INVALID_PRODUCER_ID_MAPPING')
   if (isPrepared(current)) return refused('CONCURRENT_TRANSACTIONS')
@@ -271,7 +271,7 @@ function endWithBump(
     return refused('PRODUCER_FENCED')
   }
   if (current.state === 'Ongoing') {
-    return { next: prepareWithBump(current, outcome, circumstances) }
+    return { next: prepareWithBump(current, outcome, context) }
   }
   if (isComplete && isRetry) {
     return current.state === completedBy(outcome)
@@ -280,17 +280,17 @@ function endWithBump(
   }
   // Without an open transaction only an abort is allowed, and its sole effect is to bump the epoch.
   if (outcome === 'COMMIT') return refused('INVALID_TXN_STATE')
-  const { now } = circumstances
-  return { next: { ...prepareWithBump(current, outcome, circumstances), startMs: now } }
+  const { now } = context
+  return { next: { ...prepareWithBump(current, outcome, context), startMs: now } }
 }
 
 function prepareWithBump(
   current: Transaction,
   outcome: Outcome,
-  { now, nextProducerId }: Circumstances,
+  { now, nextProducerId }: TransitionContext,
 ): Transaction {
   const { producerEpoch } = current
-  return moved(current, now, {
+  return nextState(current, now, {
     state: preparedBy(outcome),
     producerEpoch: Math.min(producerEpoch + 1, MAX_EPOCH),
     lastProducerEpoch: producerEpoch,
@@ -311,10 +311,10 @@ function prepareWithBump(
 export function fence(
   current: Transaction,
   level: number,
-  circumstances: Circumstances,
+  context: TransitionContext,
 ): Transaction {
-  if (level >= EPOCH_BUMP_LEVEL) return prepareWithBump(current, 'ABORT', circumstances)
-  return moved(current, circumstances.now, {
+  if (level >= EPOCH_BUMP_LEVEL) return prepareWithBump(current, 'ABORT', context)
+  return nextState(current, context.now, {
     state: 'PrepareAbort',
     producerEpoch: Math.min(current.producerEpoch + 1, MAX_EPOCH),
     lastProducerEpoch: NO_EPOCH,
@@ -325,8 +325,8 @@ export function fence(
 /** Returns the state of a prepared transaction after all its markers have been written. */
 export function complete(prepared: Transaction, now: bigint): Transaction {
   const rotates = prepared.clientVersion === 2 && prepared.nextProducerId !== NO_PRODUCER_ID
-  return moved(prepared, now, {
-    state: completedBy(outcomeOf(prepared)),
+  return nextState(prepared, now, {
+    state: completedBy(preparedOutcomeOf(prepared)),
     partitions: NO_PARTITIONS,
     ...(rotates && { producerId: prepared.nextProducerId, producerEpoch: 0 }),
   })
@@ -344,7 +344,7 @@ export function producerAfter(transaction: Transaction): ProducerIdAndEpoch {
 }
 
 /** Returns the outcome of a transaction, which must be in PrepareCommit or PrepareAbort. */
-export function outcomeOf(prepared: Transaction): Outcome {
+export function preparedOutcomeOf(prepared: Transaction): Outcome {
   return prepared.state === 'PrepareCommit' ? 'COMMIT' : 'ABORT'
 }
 

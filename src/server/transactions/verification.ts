@@ -27,13 +27,13 @@ export interface TransactionalAppend {
  * The result of verifying one append: the error with which it is refused, or the guard to pass to
  * the append as `requireVerified`.
  */
-export type Verdict = ErrorName | VerificationGuard
+export type VerificationResult = ErrorName | VerificationGuard
 
 /**
  * A value that is available at once or later. The promise never rejects because of a failure of
  * another broker.
  */
-type Soon<Value> = Value | Promise<Value>
+type MaybePromise<Value> = Value | Promise<Value>
 
 /** The guard of a batch about which the coordinator was not asked. */
 const UNGUARDED: VerificationGuard = { entry: undefined }
@@ -42,7 +42,7 @@ const UNGUARDED: VerificationGuard = { entry: undefined }
  * The errors after which a producer does not resend its batch. After any other error the log
  * remembers the batch's sequence, so that no later batch overtakes it.
  */
-const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
+const FINAL_ERRORS: ReadonlySet<ErrorName> = new Set<ErrorName>([
   'INVALID_PRODUCER_EPOCH',
   'INVALID_PRODUCER_ID_MAPPING',
   'INVALID_REQUEST',
@@ -56,11 +56,11 @@ const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
  * add them if `adds` is true. The result has an error for each partition, which is `NONE` if the
  * partition is part of the transaction.
  */
-export type CoordinatorQuestion = (
+export type CoordinatorQuery = (
   producer: TransactionalProducer,
   partitions: readonly Partition[],
   adds: boolean,
-) => Soon<ErrorName[]>
+) => MaybePromise<ErrorName[]>
 
 /**
  * Checks that a partition belongs to the producer's transaction before a batch is appended. With KIP-890 the check adds
@@ -70,10 +70,10 @@ export type CoordinatorQuestion = (
  * Kafka: core/server/ReplicaManager.scala, maybeSendPartitionsToTransactionCoordinator; AddPartitionsToTxnManager.java
  */
 export class TransactionVerification {
-  readonly #ask: CoordinatorQuestion
+  readonly #ask: CoordinatorQuery
   readonly #config: BrokerConfig
 
-  constructor(ask: CoordinatorQuestion, config: BrokerConfig) {
+  constructor(ask: CoordinatorQuery, config: BrokerConfig) {
     this.#ask = ask
     this.#config = config
   }
@@ -92,7 +92,7 @@ export class TransactionVerification {
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): Soon<Verdict[]> {
+  ): MaybePromise<VerificationResult[]> {
     if (!supportsEpochBump && !this.isEnabled) return appends.map(() => UNGUARDED)
     return after(startAll(producer, appends, supportsEpochBump), (started) => {
       const asked = started.filter(({ isAsked }) => isAsked).map(({ partition }) => partition)
@@ -106,7 +106,8 @@ export class TransactionVerification {
             const { log } = partition
             if (error === 'NONE')
               log.producerState.confirmVerification(producerId, producerEpoch, verdict)
-            else if (FINAL.has(error)) log.producerState.refuseVerification(producerId, verdict)
+            else if (FINAL_ERRORS.has(error))
+              log.producerState.refuseVerification(producerId, verdict)
           }
           return error === 'NONE' ? verdict : fenced(error)
         })
@@ -118,12 +119,13 @@ export class TransactionVerification {
    * Does the same as {@link verify}, but for a KIP-890 producer it retries for a limited time while
    * the previous transaction is still being completed.
    */
-  verifyPatiently(
+  verifyWithRetries(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): Soon<Verdict[]> {
-    const verify = (): Soon<Verdict[]> => this.verify(producer, appends, supportsEpochBump)
+  ): MaybePromise<VerificationResult[]> {
+    const verify = (): MaybePromise<VerificationResult[]> =>
+      this.verify(producer, appends, supportsEpochBump)
     return after(verify(), (verdicts) =>
       supportsEpochBump && verdicts.includes('CONCURRENT_TRANSACTIONS')
         ? this.#whenCompleted(verdicts, verify)
@@ -131,10 +133,13 @@ export class TransactionVerification {
     )
   }
 
-  async #whenCompleted(first: Verdict[], verify: () => Soon<Verdict[]>): Promise<Verdict[]> {
+  async #whenCompleted(
+    first: VerificationResult[],
+    verify: () => MaybePromise<VerificationResult[]>,
+  ): Promise<VerificationResult[]> {
     const pauseMs = this.#config.number('add.partitions.to.txn.retry.backoff.ms')
-    const patienceMs = this.#config.number('add.partitions.to.txn.retry.backoff.max.ms')
-    const until = performance.now() + patienceMs
+    const maxWaitMs = this.#config.number('add.partitions.to.txn.retry.backoff.max.ms')
+    const until = performance.now() + maxWaitMs
     let verdicts = first
     while (verdicts.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
       await sleep(pauseMs)
@@ -150,11 +155,15 @@ export class TransactionVerification {
  */
 export function askOwnCoordinator(
   coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>,
-): CoordinatorQuestion {
+): CoordinatorQuery {
   return (producer, partitions, adds) => {
     const { transactionalId } = producer
     if (adds) {
-      const request = { ...producer, partitions: byTopic(partitions), clientVersion: 2 } as const
+      const request = {
+        ...producer,
+        partitions: partitionNumbersByTopic(partitions),
+        clientVersion: 2,
+      } as const
       const error = coordinator.addPartitions(transactionalId, request)
       return partitions.map(() => error)
     }
@@ -167,7 +176,9 @@ export function askOwnCoordinator(
 }
 
 /** Groups the numbers of partitions by topic. */
-export function byTopic(partitions: readonly Partition[]): Map<string, Set<number>> {
+export function partitionNumbersByTopic(
+  partitions: readonly Partition[],
+): Map<string, Set<number>> {
   const topics = new Map<string, Set<number>>()
   for (const { topic, partition } of partitions) {
     topics.set(topic, (topics.get(topic) ?? new Set<number>()).add(partition))
@@ -175,16 +186,19 @@ export function byTopic(partitions: readonly Partition[]): Map<string, Set<numbe
   return topics
 }
 
-function after<Value, Next>(value: Soon<Value>, next: (value: Value) => Soon<Next>): Soon<Next> {
+function after<Value, Next>(
+  value: MaybePromise<Value>,
+  next: (value: Value) => MaybePromise<Next>,
+): MaybePromise<Next> {
   return value instanceof Promise ? value.then(next) : next(value)
 }
 
 /**
  * The result of the log's own check of an append, which precedes the request to the coordinator.
  */
-interface Started {
+interface LogCheck {
   readonly partition: Partition
-  readonly verdict: Verdict
+  readonly verdict: VerificationResult
   /** Whether the coordinator must be asked. If so, the verdict holds only if it agrees. */
   readonly isAsked: boolean
 }
@@ -193,8 +207,8 @@ function startAll(
   { producerId, producerEpoch }: TransactionalProducer,
   appends: readonly TransactionalAppend[],
   supportsEpochBump: boolean,
-): Soon<Started[]> {
-  const start = ({ partition, baseSequence }: TransactionalAppend): Started => {
+): MaybePromise<LogCheck[]> {
+  const start = ({ partition, baseSequence }: TransactionalAppend): LogCheck => {
     const { log } = partition
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }

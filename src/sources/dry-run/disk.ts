@@ -2,15 +2,15 @@ import assert from 'node:assert/strict'
 import { basename, dirname, join, resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import {
-  dataRootOf,
+  logDirOf,
   diskFileSystem,
   DryRunLocks,
   type FileStat,
   type FileSystem,
-  type FolderEntries,
+  type DirEntries,
   hasLiveWriter,
   hasStaleLock,
-  isDataRoot,
+  isLogDir,
   isLogInUse,
   mayBrokerRun,
   type OpenFile,
@@ -19,9 +19,9 @@ import {
   readLockOwner,
   readWhole,
 } from '../../storage/index.ts'
-import { roomForFiles } from '../scan/held-files.ts'
-import type { HeldFolder } from './held-folder.ts'
-import { holdPartition, holdRoot } from './live-files.ts'
+import { roomForPins } from '../scan/held-files.ts'
+import type { PinnedDirectory } from './held-folder.ts'
+import { pinPartition, pinLogDir } from './live-files.ts'
 
 export interface DryRunOptions {
   /**
@@ -59,12 +59,12 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * The log directories that were accessed, by absolute path. The value is undefined for a log
    * directory that has no writer.
    */
-  readonly #roots = new Map<string, HeldFolder | undefined>()
+  readonly #logDirs = new Map<string, PinnedDirectory | undefined>()
   /**
    * The pinned partition directories, which have a writer, by absolute path. The most recently used
    * one comes last.
    */
-  readonly #partitions = new Map<string, HeldFolder>()
+  readonly #partitions = new Map<string, PinnedDirectory>()
   /**
    * The absolute paths of all other directories that were accessed. They are read directly from the
    * disk.
@@ -80,10 +80,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
 
   hasWriter(dir: string): boolean {
     const path = resolve(dir)
-    if (this.#held(path) !== undefined) return true
+    if (this.#pinnedDir(path) !== undefined) return true
     // A broker creates a partition's directory only after the metadata log has placed it, so a
     // missing directory in a live log directory counts as being written.
-    return this.#held(dirname(path)) !== undefined && !this.exists(path)
+    return this.#pinnedDir(dirname(path)) !== undefined && !this.exists(path)
   }
 
   noteLock(dir: string, brokerIsStopped: boolean): void {
@@ -100,12 +100,12 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    */
   #obstacleIn(dir: string, brokerIsStopped: boolean): string | undefined {
     const disk = this.below
-    const isHeld = this.hasWriter(dir)
-    if (!this.#roots.has(dir)) {
-      const isAlone = isHeld && this.#roots.get(dirname(dir)) === undefined
+    const hasWriter = this.hasWriter(dir)
+    if (!this.#logDirs.has(dir)) {
+      const isAlone = hasWriter && this.#logDirs.get(dirname(dir)) === undefined
       return isAlone ? `${dir} is being written, so the real run has to wait` : undefined
     }
-    if (isHeld) {
+    if (hasWriter) {
       const owner = readLockOwner(disk, join(dir, PARTITION_LOCK_NAME))
       if (owner?.isBroker === false) return `${dir} is being written, so the real run has to wait`
       const writer = owner?.isMirror === true ? 'mirror' : 'broker'
@@ -123,37 +123,38 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * Returns the pinned view of a directory, and pins the directory at its first access. Returns
    * undefined if it has no writer.
    */
-  #held(dir: string): HeldFolder | undefined {
+  #pinnedDir(dir: string): PinnedDirectory | undefined {
     if (this.#others.has(dir)) return undefined
-    if (this.#roots.has(dir)) return this.#roots.get(dir)
-    const held = this.#partitions.get(dir) ?? this.#hold(dir)
-    if (held === undefined || this.#roots.has(dir)) return held
+    if (this.#logDirs.has(dir)) return this.#logDirs.get(dir)
+    const pinned = this.#partitions.get(dir) ?? this.#pin(dir)
+    if (pinned === undefined || this.#logDirs.has(dir)) return pinned
     this.#partitions.delete(dir)
-    this.#partitions.set(dir, held)
-    return held
+    this.#partitions.set(dir, pinned)
+    return pinned
   }
 
   /**
    * Pins a directory if it has a writer. A directory that cannot be examined is left as it is on
    * the disk, so that the code that needs it runs into the same failure and reports it.
    */
-  #hold(dir: string): HeldFolder | undefined {
+  #pin(dir: string): PinnedDirectory | undefined {
     const disk = this.below
-    if (bestEffort(() => isDataRoot(disk, dir)) === true) {
+    if (bestEffort(() => isLogDir(disk, dir)) === true) {
       const isLive = bestEffort(() => hasLiveWriter(disk, dir, dir)) === true
-      this.#roots.set(dir, isLive ? holdRoot(disk, dir) : undefined)
-      return this.#roots.get(dir)
+      this.#logDirs.set(dir, isLive ? pinLogDir(disk, dir) : undefined)
+      return this.#logDirs.get(dir)
     }
     // The log directory's checkpoints are pinned before the partition, so that they name no offset
     // beyond the end of its log.
-    const root = bestEffort(() => dataRootOf(disk, dir))
-    const liveRoot = root !== undefined && this.#held(root) !== undefined ? root : undefined
-    const held =
-      bestEffort(() => isLogInUse(disk, dir, liveRoot)) === true
-        ? holdPartition(disk, dir, (count) => this.#makeRoom(count))
+    const logDir = bestEffort(() => logDirOf(disk, dir))
+    const liveLogDir =
+      logDir !== undefined && this.#pinnedDir(logDir) !== undefined ? logDir : undefined
+    const pinned =
+      bestEffort(() => isLogInUse(disk, dir, liveLogDir)) === true
+        ? pinPartition(disk, dir, (count) => this.#makeRoom(count))
         : undefined
-    if (held === undefined) this.#others.add(dir)
-    return held
+    if (pinned === undefined) this.#others.add(dir)
+    return pinned
   }
 
   /**
@@ -162,9 +163,9 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * turn comes.
    */
   #makeRoom(fileCount: number): void {
-    for (const [dir, held] of this.#partitions) {
-      if (roomForFiles() >= fileCount) return
-      held.release()
+    for (const [dir, pinned] of this.#partitions) {
+      if (roomForPins() >= fileCount) return
+      pinned.release()
       this.#partitions.delete(dir)
     }
   }
@@ -173,16 +174,16 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * Whether a path is the lock file of a log directory, which is hidden. The lock of a dead writer
    * in a partition directory stays visible, because it shows that the log was not closed.
    */
-  #isRootLock(path: string): boolean {
-    return basename(path) === PARTITION_LOCK_NAME && this.#roots.has(dirname(path))
+  #isLogDirLock(path: string): boolean {
+    return basename(path) === PARTITION_LOCK_NAME && this.#logDirs.has(dirname(path))
   }
 
   stat(path: string): FileStat | undefined {
     const absolute = resolve(path)
-    const held = this.#held(dirname(absolute))
-    if (this.#isRootLock(absolute)) return undefined
-    if (held?.decides(basename(absolute)) === true) return held.stat(basename(absolute))
-    return this.below.stat(path) ?? this.#partitions.get(absolute)?.folderStat
+    const pinned = this.#pinnedDir(dirname(absolute))
+    if (this.#isLogDirLock(absolute)) return undefined
+    if (pinned?.decides(basename(absolute)) === true) return pinned.stat(basename(absolute))
+    return this.below.stat(path) ?? this.#partitions.get(absolute)?.dirStat
   }
 
   exists(path: string): boolean {
@@ -192,9 +193,9 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
   open(path: string, mode: OpenMode): OpenFile {
     if (mode !== 'read') refuseChange(path)
     const absolute = resolve(path)
-    const held = this.#held(dirname(absolute))
+    const pinned = this.#pinnedDir(dirname(absolute))
     const name = basename(absolute)
-    return held?.decides(name) === true ? held.open(name, path) : this.below.open(path, mode)
+    return pinned?.decides(name) === true ? pinned.open(name, path) : this.below.open(path, mode)
   }
 
   readFile(path: string, maxBytes: number): Buffer {
@@ -203,21 +204,24 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
 
   list(dir: string, enough?: number): string[] {
     const absolute = resolve(dir)
-    const names = this.#held(absolute)?.list() ?? this.below.list(dir, enough)
-    return this.#roots.has(absolute) ? names.filter((name) => name !== PARTITION_LOCK_NAME) : names
+    const names = this.#pinnedDir(absolute)?.list() ?? this.below.list(dir, enough)
+    return this.#logDirs.has(absolute)
+      ? names.filter((name) => name !== PARTITION_LOCK_NAME)
+      : names
   }
 
-  entries(dir: string): FolderEntries | undefined {
+  entries(dir: string): DirEntries | undefined {
     const absolute = resolve(dir)
-    if (this.#held(absolute) !== undefined) return undefined
+    if (this.#pinnedDir(absolute) !== undefined) return undefined
     const entries = this.below.entries?.(dir)
-    if (entries?.has(PARTITION_LOCK_NAME) !== true || !this.#roots.has(absolute)) return entries
+    if (entries?.has(PARTITION_LOCK_NAME) !== true || !this.#logDirs.has(absolute)) return entries
     return new Map([...entries].filter(([name]) => name !== PARTITION_LOCK_NAME))
   }
 
   close(): void {
-    for (const held of [...this.#roots.values(), ...this.#partitions.values()]) held?.release()
-    this.#roots.clear()
+    for (const pinned of [...this.#logDirs.values(), ...this.#partitions.values()])
+      pinned?.release()
+    this.#logDirs.clear()
     this.#partitions.clear()
   }
 }

@@ -12,15 +12,15 @@ import {
   type OpenFile,
   systemError,
 } from '../../storage/index.ts'
-import type { HeldFiles } from '../scan/held-files.ts'
+import type { PinnedFiles } from '../scan/held-files.ts'
 
 /** A file as a dry run sees it. */
-export interface ShownFile {
+export interface VisibleFile {
   /**
    * The name that the file had on the disk when it was pinned. The dry run may see it under another
    * name.
    */
-  readonly heldName: string
+  readonly pinnedName: string
   readonly stat: () => FileStat
   /** Whether the file reads as zeros, whatever is on the disk. */
   readonly isBlank?: boolean
@@ -30,11 +30,11 @@ export interface ShownFile {
  * The regular files of a directory as they were at one moment. Its other entries, such as
  * subdirectories, are read from the disk.
  */
-export class HeldFolder {
-  readonly folderStat: FileStat | undefined
-  readonly #held: HeldFiles
+export class PinnedDirectory {
+  readonly dirStat: FileStat | undefined
+  readonly #pinned: PinnedFiles
   readonly #dir: string
-  readonly #files: ReadonlyMap<string, ShownFile>
+  readonly #files: ReadonlyMap<string, VisibleFile>
   readonly #others: ReadonlySet<string>
 
   /**
@@ -43,13 +43,13 @@ export class HeldFolder {
    * links
    */
   constructor(
-    held: HeldFiles,
+    pinned: PinnedFiles,
     dir: string,
-    files: ReadonlyMap<string, ShownFile>,
+    files: ReadonlyMap<string, VisibleFile>,
     others: Iterable<string>,
   ) {
-    this.folderStat = held.stat(dir)
-    this.#held = held
+    this.dirStat = pinned.stat(dir)
+    this.#pinned = pinned
     this.#dir = dir
     this.#files = files
     this.#others = new Set(others)
@@ -72,15 +72,15 @@ export class HeldFolder {
   }
 
   open(name: string, path: string): OpenFile {
-    const shown = this.#files.get(name)
-    if (shown === undefined) throw systemError('open', path, 'ENOENT')
-    const { size, inode } = shown.stat()
-    const file = openSame(this.#held, join(this.#dir, shown.heldName), inode)
-    return new FixedFile(file, path, size, shown.isBlank === true)
+    const visible = this.#files.get(name)
+    if (visible === undefined) throw systemError('open', path, 'ENOENT')
+    const { size, inode } = visible.stat()
+    const file = openSame(this.#pinned, join(this.#dir, visible.pinnedName), inode)
+    return new FixedFile(file, path, size, visible.isBlank === true)
   }
 
   release(): void {
-    this.#held.release()
+    this.#pinned.release()
   }
 }
 
@@ -89,11 +89,11 @@ export class HeldFolder {
  * kept open if the process lacks file descriptors.
  */
 function openSame(fs: FileSystem, path: string, inode: number | undefined): OpenFile {
-  if (fs.stat(path)?.inode !== inode) throw changedError(path)
+  if (fs.stat(path)?.inode !== inode) throw changedWhileReadError(path)
   return fs.open(path, 'read')
 }
 
-export function changedError(path: string): StorageIoError {
+export function changedWhileReadError(path: string): StorageIoError {
   return new StorageIoError(`${path} was replaced or truncated while it was read`, {
     file: path,
     hint: 'a broker is changing the directory: try again',
@@ -136,7 +136,8 @@ class FixedFile extends ForwardingFile {
   override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
     const total = Math.max(0, Math.min(length, this.#size - position))
     if (this.#isBlank) target.fill(0, targetStart, targetStart + total)
-    else if (super.read(target, targetStart, total, position) < total) throw changedError(this.path)
+    else if (super.read(target, targetStart, total, position) < total)
+      throw changedWhileReadError(this.path)
     return total
   }
 }

@@ -27,8 +27,8 @@ import {
   timeIndexFileName,
   TMP_SUFFIX,
 } from '../../storage/index.ts'
-import { HeldFiles } from '../scan/held-files.ts'
-import { changedError, HeldFolder, type ShownFile } from './held-folder.ts'
+import { PinnedFiles } from '../scan/held-files.ts'
+import { changedWhileReadError, PinnedDirectory, type VisibleFile } from './held-folder.ts'
 import { writtenSizeOf } from './written-size.ts'
 
 /**
@@ -42,7 +42,7 @@ const MAX_ATTEMPTS = 50
  */
 const BLANK_INDEX_BYTES = 24
 /** Matches the names of files that exist only while a writer's step is in progress. */
-const IN_PASSING = /\.(?:deleted|cleaned|tmp|part)$/
+const TEMPORARY_NAME = /\.(?:deleted|cleaned|tmp|part)$/
 
 interface Listing {
   readonly files: readonly string[]
@@ -53,12 +53,14 @@ interface Listing {
  * Pins the files of a log directory itself, such as its checkpoints. A broker replaces those as a
  * whole, so each is consistent.
  */
-export function holdRoot(disk: FileSystem, dir: string): HeldFolder {
+export function pinLogDir(disk: FileSystem, dir: string): PinnedDirectory {
   const { files, others } = listingOf(disk, dir)
-  const held = new HeldFiles(disk)
+  const pinned = new PinnedFiles(disk)
   const names = files.filter((name) => name !== CLEAN_SHUTDOWN_NAME && !name.endsWith(TMP_SUFFIX))
-  const shown = [...hold(held, dir, names)].map(([name, stat]) => shownAs(name, name, stat))
-  return new HeldFolder(held, dir, new Map(shown), others)
+  const visible = [...pinFiles(pinned, dir, names)].map(([name, stat]) =>
+    visibleAs(name, name, stat),
+  )
+  return new PinnedDirectory(pinned, dir, new Map(visible), others)
 }
 
 /**
@@ -66,27 +68,27 @@ export function holdRoot(disk: FileSystem, dir: string): HeldFolder {
  * is gone.
  * @param makeRoom is called with the number of files that are about to be pinned
  */
-export function holdPartition(
+export function pinPartition(
   disk: FileSystem,
   dir: string,
   makeRoom: (fileCount: number) => void,
-): HeldFolder | undefined {
+): PinnedDirectory | undefined {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const listing = ifIntact(() => listingOf(disk, dir))
     if (listing === undefined) return undefined
-    const names = lastingAmong(listing.files)
+    const names = withoutTemporary(listing.files)
     makeRoom(names.length)
-    const held = new HeldFiles(disk)
-    const stats = hold(held, dir, names)
+    const pinned = new PinnedFiles(disk)
+    const stats = pinFiles(pinned, dir, names)
     if (stats.size === names.length && belongTogether(disk, dir, stats)) {
-      const shown = withoutSwaps(held, dir, stats, listing.files)
-      dropDeleted(shown, listing.files)
-      cutActiveSegment(held, dir, shown)
-      return new HeldFolder(held, dir, shown, listing.others)
+      const visible = withoutSwaps(pinned, dir, stats, listing.files)
+      dropDeleted(visible, listing.files)
+      cutActiveSegment(pinned, dir, visible)
+      return new PinnedDirectory(pinned, dir, visible, listing.others)
     }
-    held.release()
+    pinned.release()
   }
-  throw changedError(dir)
+  throw changedWhileReadError(dir)
 }
 
 function listingOf(disk: FileSystem, dir: string): Listing {
@@ -102,21 +104,25 @@ function listingOf(disk: FileSystem, dir: string): Listing {
  * Leaves out the temporary files. A `.swap` file is kept only if the cleaner has finished writing
  * its segment.
  */
-function lastingAmong(names: readonly string[]): string[] {
+function withoutTemporary(names: readonly string[]): string[] {
   const finished = new Set(finishedSwaps(names))
   return names.filter((name) =>
-    name.endsWith(SWAP_SUFFIX) ? finished.has(name) : !IN_PASSING.test(name),
+    name.endsWith(SWAP_SUFFIX) ? finished.has(name) : !TEMPORARY_NAME.test(name),
   )
 }
 
 /** Pins the named files, and returns the status of each one that still exists. */
-function hold(held: HeldFiles, dir: string, names: readonly string[]): Map<string, FileStat> {
+function pinFiles(
+  pinned: PinnedFiles,
+  dir: string,
+  names: readonly string[],
+): Map<string, FileStat> {
   // The `.log` files come first, in case there are not enough file descriptors for all files.
   const ordered = names.toSorted((a, b) => Number(isLogName(b)) - Number(isLogName(a)))
-  held.hold(ordered.map((name) => join(dir, name)))
+  pinned.pin(ordered.map((name) => join(dir, name)))
   return new Map(
     names.flatMap((name) => {
-      const stat = held.heldStat(join(dir, name)) ?? held.stat(join(dir, name))
+      const stat = pinned.pinnedStat(join(dir, name)) ?? pinned.stat(join(dir, name))
       return stat === undefined ? [] : [[name, stat] as const]
     }),
   )
@@ -133,15 +139,15 @@ function belongTogether(
   stats: ReadonlyMap<string, FileStat>,
 ): boolean {
   const active = offsetsOfFiles([...stats.keys()], LOG_SUFFIX).at(-1)
-  return lastingAmong(ifIntact(() => listingOf(disk, dir).files) ?? []).every((name) => {
+  return withoutTemporary(ifIntact(() => listingOf(disk, dir).files) ?? []).every((name) => {
     const base = offsetOfFileName(name)
     if (base === undefined || (active !== undefined && base >= active)) return true
     return stats.has(name) && disk.stat(join(dir, name))?.inode === stats.get(name)?.inode
   })
 }
 
-function shownAs(name: string, heldName: string, stat: FileStat): [string, ShownFile] {
-  return [name, { heldName, stat: () => stat }]
+function visibleAs(name: string, pinnedName: string, stat: FileStat): [string, VisibleFile] {
+  return [name, { pinnedName, stat: () => stat }]
 }
 
 /**
@@ -149,26 +155,26 @@ function shownAs(name: string, heldName: string, stat: FileStat): [string, Shown
  * appear under their final names, and the segments that they replace are hidden.
  */
 function withoutSwaps(
-  held: HeldFiles,
+  pinned: PinnedFiles,
   dir: string,
   stats: ReadonlyMap<string, FileStat>,
   listed: readonly string[],
-): Map<string, ShownFile> {
+): Map<string, VisibleFile> {
   const swaps = finishedSwaps(listed)
-  const range = ifIntact(() => offsetsOfSwaps(readingContext(held, dir), swaps))
+  const range = ifIntact(() => offsetsOfSwaps(readingContext(pinned, dir), swaps))
   const isReplaced = (name: string): boolean => {
     const base = offsetOfFileName(name)
     if (range === undefined || base === undefined) return false
     if (base === range.from) return !name.endsWith(SNAPSHOT_SUFFIX)
     return base > range.from && base < range.to
   }
-  const shown = new Map<string, ShownFile>()
+  const visible = new Map<string, VisibleFile>()
   for (const [name, stat] of stats) {
-    if (name.endsWith(SWAP_SUFFIX)) shown.set(...shownAs(plainName(name), name, stat))
+    if (name.endsWith(SWAP_SUFFIX)) visible.set(...visibleAs(plainName(name), name, stat))
     else if (!isReplaced(name) && !stats.has(name + SWAP_SUFFIX))
-      shown.set(...shownAs(name, name, stat))
+      visible.set(...visibleAs(name, name, stat))
   }
-  return shown
+  return visible
 }
 
 function plainName(swap: string): string {
@@ -179,13 +185,13 @@ function plainName(swap: string): string {
  * Hides the remaining files of segments that are being deleted. The writer renames a segment's
  * files one by one, the `.log` first and the producer snapshot last.
  */
-function dropDeleted(shown: Map<string, ShownFile>, listed: readonly string[]): void {
+function dropDeleted(visible: Map<string, VisibleFile>, listed: readonly string[]): void {
   const deleted = new Set(offsetsOfFiles(listed, LOG_SUFFIX + DELETED_SUFFIX))
-  const first = offsetsOfFiles([...shown.keys()], LOG_SUFFIX)[0] ?? 0n
-  for (const name of shown.keys()) {
+  const first = offsetsOfFiles([...visible.keys()], LOG_SUFFIX)[0] ?? 0n
+  for (const name of visible.keys()) {
     const { kind, baseOffset: base } = parseFileName(name) ?? {}
-    if (base === undefined || kind === 'kraft-snapshot' || shown.has(logFileName(base))) continue
-    if (deleted.has(base) || (kind === 'snapshot' && base < first)) shown.delete(name)
+    if (base === undefined || kind === 'kraft-snapshot' || visible.has(logFileName(base))) continue
+    if (deleted.has(base) || (kind === 'snapshot' && base < first)) visible.delete(name)
   }
 }
 
@@ -194,20 +200,24 @@ function dropDeleted(shown: Map<string, ShownFile>, listed: readonly string[]): 
  * change in place and may not exist yet, so they appear without entries, and the dry run's recovery
  * rebuilds them.
  */
-function cutActiveSegment(held: HeldFiles, dir: string, shown: Map<string, ShownFile>): void {
-  const base = offsetsOfFiles([...shown.keys()], LOG_SUFFIX).at(-1)
-  const log = base === undefined ? undefined : shown.get(logFileName(base))
+function cutActiveSegment(
+  pinned: PinnedFiles,
+  dir: string,
+  visible: Map<string, VisibleFile>,
+): void {
+  const base = offsetsOfFiles([...visible.keys()], LOG_SUFFIX).at(-1)
+  const log = base === undefined ? undefined : visible.get(logFileName(base))
   if (base === undefined || log === undefined) return
-  const { heldName } = log
+  const { pinnedName } = log
   const whole = log.stat()
   let cut: FileStat | undefined
   const stat = (): FileStat =>
-    (cut ??= { ...whole, size: writtenSizeOf(held, join(dir, heldName), whole.size) })
-  shown.set(logFileName(base), { heldName, stat })
+    (cut ??= { ...whole, size: writtenSizeOf(pinned, join(dir, pinnedName), whole.size) })
+  visible.set(logFileName(base), { pinnedName, stat })
   const blank = { ...whole, size: BLANK_INDEX_BYTES }
   for (const name of [offsetIndexFileName(base), timeIndexFileName(base)])
-    shown.set(name, { heldName, stat: () => blank, isBlank: true })
-  for (const [name, file] of shown) {
+    visible.set(name, { pinnedName, stat: () => blank, isBlank: true })
+  for (const [name, file] of visible) {
     const offset = offsetOfFileName(name) ?? -1n
     if (offset < base) continue
     // A roll may create the other files of the next segment before its `.log`, and it writes a
@@ -215,6 +225,6 @@ function cutActiveSegment(held: HeldFiles, dir: string, shown: Map<string, Shown
     const isSnapshot = name.endsWith(SNAPSHOT_SUFFIX)
     const isBegun = isSnapshot && file.stat().size === 0
     if (isBegun || (offset > base && parseFileName(name)?.kind !== 'kraft-snapshot'))
-      shown.delete(name)
+      visible.delete(name)
   }
 }

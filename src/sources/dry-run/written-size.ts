@@ -7,7 +7,7 @@ import {
   isTornTail,
   isZero,
 } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 
 /**
  * Returns the size in bytes of the completely written part of an active segment, for a dry run
@@ -22,26 +22,26 @@ export function writtenSizeOf(fs: FileSystem, path: string, maxSize: number): nu
 function findEnd(fs: FileSystem, path: string, maxSize: number): number {
   let last: GoodEnd | undefined
   let end: GoodEnd = { position: 0, nextOffset: 0n }
-  for (const { baseOffset, lastOffset, sizeInBytes } of believedHeaders(fs, path)) {
+  for (const { baseOffset, lastOffset, sizeInBytes } of uncheckedHeaders(fs, path)) {
     if (end.position + sizeInBytes > maxSize) break
     last = { position: end.position, nextOffset: baseOffset }
     end = { position: end.position + sizeInBytes, nextOffset: lastOffset + 1n }
   }
   if (end.position === maxSize) return maxSize
   return closeAfter(fs.open(path, 'read'), (file) => {
-    const isPassing = (): boolean => {
+    const isWriteInProgress = (): boolean => {
       const event = eventAfter(file, end, file.size())
       return event === undefined || event.kind === 'batch' || isTornTail(event)
     }
     // The check runs twice, because the writer may fill the preallocated zeros while they are being
     // searched. The second check then finds the new batch.
-    if (!isPassing() && !isPassing()) return maxSize
+    if (!isWriteInProgress() && !isWriteInProgress()) return maxSize
     // In preallocated space, a batch's header gives its full size before all its bytes are written.
     // An invalid last batch that ends in zeros is therefore still being written.
-    const isBegun =
+    const isLastIncomplete =
       last !== undefined &&
       eventAfter(file, last, end.position)?.kind !== 'batch' &&
       isZero(file, end.position - 1, Math.min(end.position + 1, maxSize))
-    return isBegun ? (last?.position ?? 0) : end.position
+    return isLastIncomplete ? (last?.position ?? 0) : end.position
   })
 }

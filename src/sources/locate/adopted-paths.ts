@@ -6,15 +6,15 @@
  */
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import {
-  DELETE_FOLDER_SUFFIX,
+  DELETE_DIR_SUFFIX,
   type FileSystem,
-  isLivePartitionFolder,
-  STRAY_FOLDER_SUFFIX,
+  isLivePartitionDir,
+  STRAY_DIR_SUFFIX,
 } from '../../storage/index.ts'
-import type { DataRootPath, PartitionPath } from './resolve-path.ts'
+import type { LogDirPath, PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import { lossError } from '../losses/absence.ts'
+import { absenceError } from '../losses/absence.ts'
 import { lostLogs } from '../losses/loss-report.ts'
 import type { LogAbsence } from '../losses/root-losses.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -22,13 +22,13 @@ import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ERASED_MAY_BE_BACK } from './replica-notes.ts'
-import { type PartitionReplicas, type Replica, takenPath } from './replicas.ts'
+import { type PartitionReplicas, type RankedReplica, pathToRead } from './replicas.ts'
 import { survey } from './survey.ts'
 
 /** The suffixes of directories that a broker has retired, each with its wording in a note. */
-const ASIDE = [
-  [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
-  [DELETE_FOLDER_SUFFIX, 'is about to delete'],
+const RETIRED_SUFFIXES = [
+  [STRAY_DIR_SUFFIX, 'has renamed as stray'],
+  [DELETE_DIR_SUFFIX, 'is about to delete'],
 ] as const
 
 export interface AdoptedPaths {
@@ -61,37 +61,41 @@ export interface AdoptedPaths {
  */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
   if (acceptLoss) source.omissions.excuse('elsewhere', 'lost')
-  const roots = source.chosen.filter((found) => found.kind === 'data-root')
+  const logDirs = source.chosen.filter((found) => found.kind === 'data-root')
   const given = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
   )
-  for (const text of roots.flatMap((root) => asideNotes(root, given))) source.note(text)
+  for (const text of logDirs.flatMap((logDir) => retiredDirNotes(logDir, given))) source.note(text)
   const dirs = source.best().flatMap((found) => {
-    const { kind, shown } = found
-    if (kind === 'partition') return shown
+    const { kind, displayPath } = found
+    if (kind === 'partition') return displayPath
     if (kind === 'file')
-      throw new NotAPartitionError(`${shown} is a file, not a partition`, { file: shown })
+      throw new NotAPartitionError(`${displayPath} is a file, not a partition`, {
+        file: displayPath,
+      })
     return found.partitions
-      .filter(({ name }) => isLivePartitionFolder(name))
-      .map((each) => each.shown)
+      .filter(({ name }) => isLivePartitionDir(name))
+      .map((each) => each.displayPath)
   })
   survey(source, 'adopted', { otherwise: '--accept-loss adopts only what is here' })
   source.omissions.refuse()
   const named = new Set(dirs)
-  const taken = source.replicas().filter(({ best }) => named.has(best?.path.shown ?? ''))
-  const instead = replacementsOfDamaged(source, taken, acceptLoss)
+  const taken = source.replicas().filter(({ best }) => named.has(best?.path.displayPath ?? ''))
+  const replacements = replacementsOfDamaged(source, taken, acceptLoss)
   const stale = taken
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
-  const adopted = new Set(dirs.map((dir) => instead.get(dir) ?? dir))
-  const paths = source.chosen.flatMap(partitionsAt).filter(({ shown }) => adopted.has(shown))
+  const adopted = new Set(dirs.map((dir) => replacements.get(dir) ?? dir))
+  const paths = source.chosen
+    .flatMap(partitionsAt)
+    .filter(({ displayPath }) => adopted.has(displayPath))
   return {
     fs: source.fs,
-    dirs: dirs.map((dir) => instead.get(dir) ?? dir),
+    dirs: dirs.map((dir) => replacements.get(dir) ?? dir),
     sources: new Map(paths.map((path) => [`${path.topic}-${path.partition}`, path])),
     clusters: source.layouts,
     logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
-    absences: absencesIn(source, (dir) => named.has(dir) && !instead.has(dir)),
+    absences: absencesIn(source, (dir) => named.has(dir) && !replacements.has(dir)),
   }
 }
 
@@ -99,7 +103,10 @@ function absencesIn(source: Source, isAdopted: (dir: string) => boolean): LogAbs
   const inLogs = source
     .best()
     .flatMap(partitionsAt)
-    .filter(({ shown, hasLog, topic }) => isAdopted(shown) && hasLog && topic !== METADATA_TOPIC)
+    .filter(
+      ({ displayPath, hasLog, topic }) =>
+        isAdopted(displayPath) && hasLog && topic !== METADATA_TOPIC,
+    )
     .flatMap((path) =>
       (ifIntact(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
         path,
@@ -121,42 +128,44 @@ function replacementsOfDamaged(
   taken: readonly PartitionReplicas[],
   acceptLoss: boolean,
 ): ReadonlyMap<string, string> {
-  const instead = new Map<string, string>()
+  const replacements = new Map<string, string>()
   for (const { topic, best, replicas } of taken) {
     if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
     const error = firstDamageOf(best)
     if (error === undefined) continue
-    const { shown } = best.path
+    const { displayPath } = best.path
     const twin = replicas
       .slice(1)
       .find((each) => holdsAllOf(each, best) && firstDamageOf(each) === undefined)
     if (twin !== undefined) {
-      instead.set(shown, twin.path.shown)
+      replacements.set(displayPath, twin.path.displayPath)
       const risk = twin.isr === 'out' && twin.bytes > best.bytes ? `; ${ERASED_MAY_BE_BACK}` : ''
-      source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place${risk}`)
+      source.note(
+        `${displayPath} is damaged, so ${twin.path.displayPath} is adopted in its place${risk}`,
+      )
     } else if (acceptLoss)
-      source.note(`${shown} is damaged, and adopted all the same: ${error.message}`)
+      source.note(`${displayPath} is damaged, and adopted all the same: ${error.message}`)
     else throw Object.assign(error, { hint: '--accept-loss adopts it with the damage' })
   }
-  return instead
+  return replacements
 }
 
-function holdsAllOf(other: Replica, best: Replica): boolean {
+function holdsAllOf(other: RankedReplica, best: RankedReplica): boolean {
   return (
     !other.isOfOtherTopic &&
     other.lastEpoch === best.lastEpoch &&
     other.keptStartOffset <= best.keptStartOffset &&
-    other.logEndOffset >= best.formerEndOffset &&
+    other.logEndOffset >= best.expectedEndOffset &&
     other.bytes >= best.bytes
   )
 }
 
-function firstDamageOf(replica: Replica): KafkatsError | undefined {
-  const path = takenPath(replica)
+function firstDamageOf(replica: RankedReplica): KafkatsError | undefined {
+  const path = pathToRead(replica)
   const lost = new MissingOffsets(path)
     .within()
     .find(({ fate, where }) => fate === 'lost' && where === 'between')
-  if (lost !== undefined) return lossError(path, lost)
+  if (lost !== undefined) return absenceError(path, lost)
   const errors: KafkatsError[] = []
   const batches = intactBatches(path, errors)
   while (errors.length === 0 && batches.next().done !== true);
@@ -168,16 +177,16 @@ function firstDamageOf(replica: Replica): KafkatsError | undefined {
  * Words the notes on the `-stray` and `-delete` directories of a log directory, which are adopted
  * only if the user names them.
  */
-function asideNotes(
-  { shown: root, partitions }: DataRootPath,
+function retiredDirNotes(
+  { displayPath: logDir, partitions }: LogDirPath,
   named: ReadonlySet<string>,
 ): readonly string[] {
-  return ASIDE.flatMap(([suffix, what]) => {
+  return RETIRED_SUFFIXES.flatMap(([suffix, what]) => {
     const { length } = partitions.filter(
       ({ name, dir }) => name.endsWith(suffix) && !named.has(dir),
     )
     if (length === 0) return []
     const count = length === 1 ? '1 directory' : `${length} directories`
-    return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, give the path ${root}/*${suffix}`
+    return `${count} that a broker ${what} in ${logDir} ${length === 1 ? 'is' : 'are'} left out; to adopt them, give the path ${logDir}/*${suffix}`
   })
 }

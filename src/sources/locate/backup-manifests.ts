@@ -8,7 +8,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidInputError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   BACKUP_MANIFEST_NAME,
   BACKUP_UNFINISHED_NAME,
   type BackupEntry,
@@ -18,7 +18,7 @@ import {
   compareBackups,
   type FileSystem,
   isFolder,
-  ROOT_CHECKPOINTS,
+  LOG_DIR_CHECKPOINTS,
 } from '../../storage/index.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
@@ -37,12 +37,12 @@ export interface Backup {
  * Returns the existing backup directories of a partition, with or without a manifest: those inside
  * the partition directory, and those that it points to.
  */
-export function backupFoldersOf(
+export function backupDirsOf(
   fs: FileSystem,
   dir: string,
 ): { readonly path: string; readonly isInside: boolean }[] {
   return [
-    ...foldersIn(fs, dir).map((path) => ({ path, isInside: true })),
+    ...backupDirsIn(fs, dir).map((path) => ({ path, isInside: true })),
     ...backupsElsewhere(fs, dir).map((path) => ({ path, isInside: false })),
   ].filter(({ path }) => isFolder(fs, path))
 }
@@ -50,7 +50,7 @@ export function backupFoldersOf(
 /** Returns the backups of a partition that have not been restored, wherever they are. */
 export function backupsOf(fs: FileSystem, dir: string): Backup[] {
   // A copy of a partition has the pointers of the original, whose backups do not fit it.
-  const elsewhere = toRestore(fs, backupsElsewhere(fs, dir)).filter(
+  const elsewhere = unrestoredBackups(fs, backupsElsewhere(fs, dir)).filter(
     ({ manifest }) => manifest.partition === resolve(dir),
   )
   return [...backupsIn(fs, dir), ...elsewhere]
@@ -61,17 +61,17 @@ export function backupsOf(fs: FileSystem, dir: string): Backup[] {
  * names.
  */
 export function backupsIn(fs: FileSystem, parent: string): Backup[] {
-  return toRestore(fs, foldersIn(fs, parent))
+  return unrestoredBackups(fs, backupDirsIn(fs, parent))
 }
 
-function foldersIn(fs: FileSystem, parent: string): string[] {
-  const names = fs.list(parent).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+function backupDirsIn(fs: FileSystem, parent: string): string[] {
+  const names = fs.list(parent).filter((name) => name.startsWith(BACKUP_DIR_PREFIX))
   return names.sort().map((name) => join(parent, name))
 }
 
-function toRestore(fs: FileSystem, folders: readonly string[]): Backup[] {
-  return folders.flatMap((backupDir) => {
-    const manifest = ifIntact(() => readManifest(fs, backupDir))
+function unrestoredBackups(fs: FileSystem, backupDirs: readonly string[]): Backup[] {
+  return backupDirs.flatMap((backupDir) => {
+    const manifest = ifIntact(() => readBackupManifest(fs, backupDir))
     if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
     return { backupDir, manifest }
   })
@@ -81,17 +81,19 @@ function toRestore(fs: FileSystem, folders: readonly string[]): Backup[] {
  * Returns the path of a backup for messages. A backup inside the partition directory is spelled
  * from the partition's `displayPath`.
  */
-export function shownBackup(
-  { dir, shown }: { readonly dir: string; readonly shown: string },
+export function backupDisplayPath(
+  { dir, displayPath }: { readonly dir: string; readonly displayPath: string },
   backupDir: string,
 ): string {
-  return dirname(resolve(backupDir)) === resolve(dir) ? join(shown, basename(backupDir)) : backupDir
+  return dirname(resolve(backupDir)) === resolve(dir)
+    ? join(displayPath, basename(backupDir))
+    : backupDir
 }
 
 /**
  * Whether the repair that made a backup, or the restore of that backup, has begun and not finished.
  */
-export function isUnfinished(fs: FileSystem, backupDir: string): boolean {
+export function isBackupUnfinished(fs: FileSystem, backupDir: string): boolean {
   return fs.exists(join(backupDir, BACKUP_UNFINISHED_NAME))
 }
 
@@ -101,7 +103,7 @@ export function isUnfinished(fs: FileSystem, backupDir: string): boolean {
  */
 export function newestBackup(paths: readonly string[]): string | undefined {
   return paths
-    .filter((path) => basename(path).startsWith(BACKUP_FOLDER_PREFIX))
+    .filter((path) => basename(path).startsWith(BACKUP_DIR_PREFIX))
     .sort(compareBackups)
     .at(-1)
 }
@@ -110,7 +112,7 @@ export function newestBackup(paths: readonly string[]): string | undefined {
  * Reads and validates the manifest of the backup at `path`. Throws InvalidInputError if the
  * directory is not a valid backup.
  */
-export function readManifest(fs: FileSystem, path: string): BackupManifest {
+export function readBackupManifest(fs: FileSystem, path: string): BackupManifest {
   const backupDir = resolve(path)
   const file = join(backupDir, BACKUP_MANIFEST_NAME)
   const inside = fs.stat(backupDir)?.isDirectory === true ? fs.list(backupDir) : []
@@ -166,7 +168,8 @@ function isManifest(manifest: Partial<BackupManifest> | null): manifest is Backu
 function isCheckpointedOffsets(checkpoints: CheckpointedOffsets): boolean {
   return Object.entries(checkpoints).every(
     ([file, offset]) =>
-      ROOT_CHECKPOINTS.some((name) => name === file) && (offset === null || /^\d+$/.test(offset)),
+      LOG_DIR_CHECKPOINTS.some((name) => name === file) &&
+      (offset === null || /^\d+$/.test(offset)),
   )
 }
 

@@ -8,11 +8,11 @@ import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   diskFileSystem,
   type FileSystem,
-  isDataRoot,
-  isLogFolder,
+  isLogDir,
+  isConfirmedLogWithSegments,
   parseFileName,
   UNFINISHED_NAME,
 } from '../../storage/index.ts'
@@ -22,7 +22,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
  * The number of directory levels that are searched. It is enough for a volume, a backup of volumes,
  * or a copy of `/var/lib/kafka/data`.
  */
-export const MAX_DEPTH = 4
+export const MAX_SEARCH_DEPTH = 4
 /**
  * The maximum number of directories in one search, so that a path such as `/` is not searched
  * completely.
@@ -72,7 +72,7 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
  * Words the warning for a user who writes partitions into Redpanda's data directory. Returns
  * undefined for any other directory.
  */
-export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): string | undefined {
+export function redpandaNote(logDir: string, fs: FileSystem = diskFileSystem): string | undefined {
   const hasSegment = (dir: string, depth: number): boolean => {
     const names = bestEffort(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
     if (depth === 0) return names.some(isRedpandaName)
@@ -80,9 +80,10 @@ export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): str
   }
   // Redpanda's segments are in NAMESPACE/TOPIC/PARTITION_REVISION, and `logDir` may itself be the
   // namespace `kafka`.
-  const namespaces = basename(root) === 'kafka' ? ['.', 'kafka', 'redpanda'] : ['kafka', 'redpanda']
-  if (!namespaces.some((each) => hasSegment(join(root, each), 2))) return undefined
-  return `${root} belongs to Redpanda, which keeps its topics in another format and will not see these records; --bootstrap-server writes to a running Redpanda`
+  const namespaces =
+    basename(logDir) === 'kafka' ? ['.', 'kafka', 'redpanda'] : ['kafka', 'redpanda']
+  if (!namespaces.some((each) => hasSegment(join(logDir, each), 2))) return undefined
+  return `${logDir} belongs to Redpanda, which keeps its topics in another format and will not see these records; --bootstrap-server writes to a running Redpanda`
 }
 
 /**
@@ -93,19 +94,22 @@ export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): str
  *
  * @param displayPath the directory as the user named it
  */
-export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
+export function refuseVolume(fs: FileSystem, dir: string, displayPath: string): void {
   if (fs.exists(join(dir, UNFINISHED_NAME))) {
-    throw new NotAPartitionError(`${shown} holds only an unfinished copy`, {
-      file: shown,
-      hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(shown)} --take-back" removes what it has written`,
+    throw new NotAPartitionError(`${displayPath} holds only an unfinished copy`, {
+      file: displayPath,
+      hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(displayPath)} --take-back" removes what it has written`,
     })
   }
-  const all = logDirectoriesBelow(fs, dir, shown)
+  const all = logDirectoriesBelow(fs, dir, displayPath)
   if (all.length === 0) return
-  const current = all.filter((path) => !isInSnapshotOrTrash(shown, path))
+  const current = all.filter((path) => !isInSnapshotOrTrash(displayPath, path))
   const below = current.length > 0 ? current : all
-  const isLog = (path: string): boolean => isLogFolder(fs, join(dir, relative(shown, path)))
-  throw new VolumeError(shown, below, { areLogs: bestEffort(() => below.every(isLog)) === true })
+  const isLog = (path: string): boolean =>
+    isConfirmedLogWithSegments(fs, join(dir, relative(displayPath, path)))
+  throw new VolumeError(displayPath, below, {
+    areLogs: bestEffort(() => below.every(isLog)) === true,
+  })
 }
 
 /**
@@ -116,10 +120,14 @@ export class VolumeError extends NotAPartitionError {
   override readonly name = 'NotAPartitionError'
   readonly below: readonly string[]
 
-  constructor(shown: string, below: readonly string[], { areLogs }: { readonly areLogs: boolean }) {
+  constructor(
+    displayPath: string,
+    below: readonly string[],
+    { areLogs }: { readonly areLogs: boolean },
+  ) {
     const [one, several] = areLogs ? ['log', 'logs'] : ['log directory', 'log directories']
-    super(`${shown} is neither a partition nor a log directory`, {
-      file: shown,
+    super(`${displayPath} is neither a partition nor a log directory`, {
+      file: displayPath,
       hint: `name the ${below.length === 1 ? one : several} below it: ${namesText(below.map(shellQuoted))}`,
     })
     this.below = below
@@ -128,7 +136,7 @@ export class VolumeError extends NotAPartitionError {
 
 /** Whether a directory has log directories or logs further down, other than the backups of repairs. */
 export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
-  const isBackup = (name: string): boolean => name.startsWith(BACKUP_FOLDER_PREFIX)
+  const isBackup = (name: string): boolean => name.startsWith(BACKUP_DIR_PREFIX)
   return (ifIntact(() => logDirectoriesBelow(fs, dir, dir, isBackup)) ?? []).length > 0
 }
 
@@ -141,7 +149,7 @@ export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
 function logDirectoriesBelow(
   fs: FileSystem,
   dir: string,
-  shown: string,
+  displayPath: string,
   isLeftOut: (name: string) => boolean = () => false,
 ): string[] {
   const found = new Set<string>()
@@ -149,11 +157,12 @@ function logDirectoriesBelow(
   for (const { below, depth } of queue) {
     const path = join(dir, below)
     const names = bestEffort(() => fs.list(path)) ?? []
-    refuseRedpanda(shown, names)
-    if (depth > 0 && bestEffort(() => isDataRoot(fs, path)) === true) found.add(join(shown, below))
+    refuseRedpanda(displayPath, names)
+    if (depth > 0 && bestEffort(() => isLogDir(fs, path)) === true)
+      found.add(join(displayPath, below))
     else if (depth > 0 && names.some((name) => parseFileName(name)?.kind === 'log')) {
-      found.add(join(shown, below, depth > 1 ? '..' : ''))
-    } else if (depth <= MAX_DEPTH) {
+      found.add(join(displayPath, below, depth > 1 ? '..' : ''))
+    } else if (depth <= MAX_SEARCH_DEPTH) {
       for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
         if (!isLeftOut(name) && bestEffort(() => isSearched(fs, join(path, name))) === true)
           queue.push({ below: join(below, name), depth: depth + 1 })
@@ -165,5 +174,5 @@ function logDirectoriesBelow(
 
 function isSearched(fs: FileSystem, path: string): boolean {
   const stat = fs.stat(path)
-  return stat?.isSymbolicLink === true ? isDataRoot(fs, path) : stat?.isDirectory === true
+  return stat?.isSymbolicLink === true ? isLogDir(fs, path) : stat?.isDirectory === true
 }

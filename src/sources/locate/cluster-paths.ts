@@ -5,10 +5,10 @@ import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts
 import type { FileSystem } from '../../storage/index.ts'
 import { isDeletedTopic } from './known-deletions.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
-import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
+import { type PartitionReplicas, type PartitionOnBroker, ranked, rankReplicas } from './replicas.ts'
 import {
   currentPartitions,
-  type DataRootPath,
+  type LogDirPath,
   type PartitionPath,
   partitionPath,
 } from './resolve-path.ts'
@@ -20,31 +20,31 @@ import { MetadataChoice } from './metadata-choice.ts'
  * read the best one. A topic's replicas are ranked when they are first asked for.
  */
 export class ClusterPaths {
-  readonly roots: readonly DataRootPath[]
+  readonly logDirs: readonly LogDirPath[]
   readonly nodes: readonly NodePaths[]
   /**
    * The layout that treats all the log directories as one node, and uses the newest copy of the
    * metadata log.
    */
   readonly layout: ClusterLayout
-  readonly #byTopic: ReadonlyMap<string, readonly PlacedPartition[]>
+  readonly #byTopic: ReadonlyMap<string, readonly PartitionOnBroker[]>
   readonly #ranked = new Map<string, readonly PartitionReplicas[]>()
   #choice: MetadataChoice | undefined
 
-  constructor(roots: readonly DataRootPath[], fs: FileSystem) {
-    this.roots = roots
-    this.nodes = groupByNode(roots, fs)
+  constructor(logDirs: readonly LogDirPath[], fs: FileSystem) {
+    this.logDirs = logDirs
+    this.nodes = groupByNode(logDirs, fs)
     this.layout = new ClusterLayout(
-      roots.map(({ dir }) => dir),
+      logDirs.map(({ dir }) => dir),
       {
         fs,
         choose: () => this.metadataChoice.chosen(),
         bestOf: (topic) => this.replicas(topic).flatMap(({ best }) => best?.path.dir ?? []),
       },
     )
-    for (const { node } of [...roots, ...this.nodes]) node.join(this.layout)
-    const placed = roots.flatMap((root) =>
-      currentPartitions(root).map((path) => ({ path, brokerId: root.node.nodeId })),
+    for (const { node } of [...logDirs, ...this.nodes]) node.join(this.layout)
+    const placed = logDirs.flatMap((logDir) =>
+      currentPartitions(logDir).map((path) => ({ path, brokerId: logDir.node.nodeId })),
     )
     this.#byTopic = Map.groupBy(placed, ({ path }) => path.topic)
   }
@@ -57,7 +57,7 @@ export class ClusterPaths {
   /** The choice among the nodes' copies of the metadata log. */
   get metadataChoice(): MetadataChoice {
     const paths = this.#placed(METADATA_TOPIC).map(({ path }) => path)
-    return (this.#choice ??= new MetadataChoice(paths, this.roots))
+    return (this.#choice ??= new MetadataChoice(paths, this.logDirs))
   }
 
   /**
@@ -94,12 +94,14 @@ export class ClusterPaths {
    * Returns the directories of the partition `name` that exist on the disks at this moment. A
    * metadata log whose history conflicts with the chosen copy is not a replica, and is left out.
    */
-  placesOf(name: string): readonly PartitionPath[] {
+  replicaPathsOf(name: string): readonly PartitionPath[] {
     const { layout } = this
     const others = this.#otherHistories
-    return this.roots
+    return this.logDirs
       .filter(({ dir }) => !others.has(join(dir, name)) && layout.fs.exists(join(dir, name)))
-      .map(({ dir, shown }) => partitionPath(layout.fs, join(dir, name), join(shown, name), layout))
+      .map(({ dir, displayPath }) =>
+        partitionPath(layout.fs, join(dir, name), join(displayPath, name), layout),
+      )
   }
 
   /**
@@ -119,7 +121,7 @@ export class ClusterPaths {
    * the file `path`. Only topics that are already ranked are searched. Returns undefined if there
    * is no such partition, or if it is the metadata log and no other copy can repair it.
    */
-  replicasAround(path: string): PartitionReplicas | undefined {
+  replicasAt(path: string): PartitionReplicas | undefined {
     const dirs = [resolve(path), dirname(resolve(path))]
     const found = [...this.#ranked.values()]
       .flat()
@@ -132,10 +134,14 @@ export class ClusterPaths {
   /** Presents the cluster as a single node that has only the given partitions. */
   asNode(partitions: readonly PartitionPath[]): NodePaths {
     const node = this.layout
-    const byRoot = Map.groupBy(partitions, ({ dir }) => dirname(dir))
+    const byLogDir = Map.groupBy(partitions, ({ dir }) => dirname(dir))
     return {
       node,
-      roots: this.roots.map((root) => ({ ...root, node, partitions: byRoot.get(root.dir) ?? [] })),
+      logDirs: this.logDirs.map((logDir) => ({
+        ...logDir,
+        node,
+        partitions: byLogDir.get(logDir.dir) ?? [],
+      })),
     }
   }
 
@@ -143,7 +149,7 @@ export class ClusterPaths {
    * Returns the replicas of a topic with the cluster's layout in place of their node's. Spreading a
    * `PartitionPath` lists its directory, so this is done only for a topic that is needed.
    */
-  #placed(topic: string): readonly PlacedPartition[] {
+  #placed(topic: string): readonly PartitionOnBroker[] {
     const own = this.#byTopic.get(topic) ?? []
     return own.map(({ path, brokerId }) => ({ path: { ...path, node: this.layout }, brokerId }))
   }

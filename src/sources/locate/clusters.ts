@@ -3,16 +3,16 @@
  * each partition can be read from one replica only.
  */
 import { join } from 'node:path'
-import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 import { VolumeError } from './below.ts'
 import {
   currentPartitions,
-  type DataRootPath,
+  type LogDirPath,
   type PartitionPath,
   type ResolvedPath,
   resolvePath,
@@ -28,22 +28,24 @@ import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metada
 export function groupByCluster(
   paths: readonly ResolvedPath[],
   fs: FileSystem,
-): readonly (readonly DataRootPath[])[] {
+): readonly (readonly LogDirPath[])[] {
   const all = paths.filter((found) => found.kind === 'data-root')
-  const roots = [...new Map(all.map((root) => [root.dir, root])).values()]
-  if (roots.length < 2 || !areOfSeveralNodes(roots)) return []
-  const byId = byClusterId(roots, fs)
+  const logDirs = [...new Map(all.map((logDir) => [logDir.dir, logDir])).values()]
+  if (logDirs.length < 2 || !areOfSeveralNodes(logDirs)) return []
+  const byId = byClusterId(logDirs, fs)
   const withoutId = byId.get(undefined) ?? []
   let groups = [...byId].flatMap(([id, group]) => (id === undefined ? [] : [[...group]]))
-  const marks = new Map(withoutId.length === 0 ? [] : roots.map((root) => [root, marksOf(root)]))
-  for (const root of withoutId) {
-    const own = new Set(marks.get(root))
+  const fingerprints = new Map(
+    withoutId.length === 0 ? [] : logDirs.map((logDir) => [logDir, fingerprintsOf(logDir)]),
+  )
+  for (const logDir of withoutId) {
+    const own = new Set(fingerprints.get(logDir))
     const related = groups.filter((group) =>
-      group.some((other) => marks.get(other)?.some((mark) => own.has(mark))),
+      group.some((other) => fingerprints.get(other)?.some((fingerprint) => own.has(fingerprint))),
     )
     const withId = related.filter((group) => group.some((other) => !withoutId.includes(other)))
     if (withId.length > 1) continue
-    groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), root]]
+    groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), logDir]]
   }
   return groups.filter(areOfSeveralNodes)
 }
@@ -53,23 +55,22 @@ export function groupByCluster(
  * is treated as unknown if two of its directories have no KRaft voter in common.
  */
 function byClusterId(
-  roots: readonly DataRootPath[],
+  logDirs: readonly LogDirPath[],
   fs: FileSystem,
-): ReadonlyMap<string | undefined, readonly DataRootPath[]> {
-  const idOf = ({ dir }: DataRootPath): string | undefined =>
-    logDirectoryAt(fs, dir).meta?.clusterId
-  const ambiguous = [...Map.groupBy(roots, idOf).values()].flatMap((group) => {
+): ReadonlyMap<string | undefined, readonly LogDirPath[]> {
+  const idOf = ({ dir }: LogDirPath): string | undefined => logDirectoryAt(fs, dir).meta?.clusterId
+  const ambiguous = [...Map.groupBy(logDirs, idOf).values()].flatMap((group) => {
     const quorums = group
-      .map(({ dir }) => join(dir, METADATA_FOLDER, QUORUM_STATE_NAME))
+      .map(({ dir }) => join(dir, METADATA_DIR_NAME, QUORUM_STATE_NAME))
       .map((path) => ifIntact(() => readQuorumState(fs, path))?.voters ?? [])
       .filter((voters) => voters.length > 0)
     return quorums.some((a) => quorums.some((b) => !a.some((id) => b.includes(id)))) ? group : []
   })
-  return Map.groupBy(roots, (root) => (ambiguous.includes(root) ? undefined : idOf(root)))
+  return Map.groupBy(logDirs, (logDir) => (ambiguous.includes(logDir) ? undefined : idOf(logDir)))
 }
 
-function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
-  return new Set(roots.flatMap(({ node }) => node.nodeId ?? [])).size > 1
+function areOfSeveralNodes(logDirs: readonly LogDirPath[]): boolean {
+  return new Set(logDirs.flatMap(({ node }) => node.nodeId ?? [])).size > 1
 }
 
 /**
@@ -77,15 +78,15 @@ function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
  * checksums of batches for a Kafka without topic ids. Unreadable partitions are skipped, because
  * any shared value is enough.
  */
-function marksOf(root: DataRootPath): readonly string[] {
-  return currentPartitions(root)
+function fingerprintsOf(logDir: LogDirPath): readonly string[] {
+  return currentPartitions(logDir)
     .filter(({ topic }) => topic !== METADATA_TOPIC)
     .flatMap((each) => bestEffort(() => topicIdIn(each.fs, each.dir) ?? firstBatchesOf(each)) ?? [])
 }
 
 function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {
   return segmentBases(fs, dir).flatMap((base) => {
-    for (const { crc } of believedHeaders(fs, join(dir, logFileName(base))))
+    for (const { crc } of uncheckedHeaders(fs, join(dir, logFileName(base))))
       return `${name} ${base} ${crc}`
     return []
   })
@@ -116,8 +117,8 @@ export function resolvePaths(
   })
   const clusters = volumes.size === 0 ? [] : groupByCluster(all, fs)
   for (const [error, below] of volumes) {
-    const hasAll = (roots: readonly DataRootPath[]): boolean =>
-      below.every((found) => found.kind !== 'file' && roots.some(({ dir }) => dir === found.dir))
+    const hasAll = (logDirs: readonly LogDirPath[]): boolean =>
+      below.every((found) => found.kind !== 'file' && logDirs.some(({ dir }) => dir === found.dir))
     if (!clusters.some(hasAll)) throw error
   }
   return all

@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
-import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
+import { damagedLogDirFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
 import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 import { lostStartNote } from './log-start.ts'
@@ -11,17 +11,17 @@ import { repairCommand } from '../hints.ts'
  * log directory, the leader epochs and the topic id. A command that only reads continues without
  * such a file. A partition that has lost its log start offset gets a note too.
  */
-export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
-  const roots = new Set<string>()
+export function damagedSideFileNotes(partitions: readonly PartitionPath[]): readonly string[] {
+  const logDirs = new Set<string>()
   const siblings = memoized(siblingsOn)
   return partitions.flatMap((partition) => {
-    const { fs, dir, shown, root, denial } = partition
-    const isNew = root !== undefined && !roots.has(root)
-    if (isNew) roots.add(root)
+    const { fs, dir, displayPath, logDir, listingError } = partition
+    const isNew = logDir !== undefined && !logDirs.has(logDir)
+    if (isNew) logDirs.add(logDir)
     const damaged = [
-      ...(isNew ? damagedRootFiles(fs, root) : []),
+      ...(isNew ? damagedLogDirFiles(fs, logDir) : []),
       // A directory that cannot be listed is reported by the code that reads its records.
-      ...(denial === undefined ? sideFilesOf(partition).damaged : []),
+      ...(listingError === undefined ? sideFilesOf(partition).damaged : []),
     ]
     const notes = damaged.map(({ file, reason, isCorrupt }) => {
       const isLost =
@@ -29,8 +29,8 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
         basename(file) === PARTITION_METADATA_NAME &&
         !mayFindTopicId(siblings(fs), dir)
       const cure = isLost
-        ? noTopicIdHint(shown).hint
-        : `"${repairCommand('reindex', shown)}" rebuilds it`
+        ? noTopicIdHint(displayPath).hint
+        : `"${repairCommand('reindex', displayPath)}" rebuilds it`
       return `${file} cannot be read and is left out (${reason})${isCorrupt ? `; ${cure}` : ''}`
     })
     return notes.concat(lostStartNote(partition) ?? [])

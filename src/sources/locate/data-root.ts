@@ -3,11 +3,11 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type FileSystem,
   holdsLog,
-  isDataRoot,
-  isLogFolder,
+  isLogDir,
+  isConfirmedLogWithSegments,
   UNFINISHED_NAME,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from './foreign-folder.ts'
+import { refuseNewForeignDir } from './foreign-folder.ts'
 import { refuseVolume } from './below.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
@@ -19,8 +19,8 @@ import { bestEffort } from '../../base/machine-failure.ts'
  * @param isAdopting whether the command is an adoption, which replaces the files that a killed
  * command has staged in the directory
  */
-export function requireDataRoot(dir: string, fs: FileSystem, isAdopting = false): void {
-  refuseNewStranger(fs, dir)
+export function requireLogDir(dir: string, fs: FileSystem, isAdopting = false): void {
+  refuseNewForeignDir(fs, dir)
   const stat = fs.stat(dir)
   if (stat?.isFile === true) {
     throw new InvalidArgumentError(`${dir} is a file, a log directory is needed`, {
@@ -31,10 +31,10 @@ export function requireDataRoot(dir: string, fs: FileSystem, isAdopting = false)
   if (stat === undefined) return
   const names = fs.list(dir)
   // An entry that cannot be read, such as `lost+found`, does not make a log directory.
-  const isRoot =
-    isDataRoot(fs, dir) || names.some((name) => bestEffort(() => holdsLog(fs, join(dir, name))))
-  if (!holdsLog(fs, dir) && !isLogFolder(fs, dir)) {
-    if (!isRoot && !(isAdopting && names.includes(UNFINISHED_NAME)))
+  const holdsPartitions =
+    isLogDir(fs, dir) || names.some((name) => bestEffort(() => holdsLog(fs, join(dir, name))))
+  if (!holdsLog(fs, dir) && !isConfirmedLogWithSegments(fs, dir)) {
+    if (!holdsPartitions && !(isAdopting && names.includes(UNFINISHED_NAME)))
       refuseVolume(fs, resolve(dir), dir)
     return
   }

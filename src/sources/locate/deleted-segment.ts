@@ -11,7 +11,7 @@ import {
   parseFileName,
   RenamingFileSystem,
 } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 import {
   type FilePath,
   type PartitionPath,
@@ -34,13 +34,13 @@ export function undeletedLog({ path, name, partition }: FilePath): {
   readonly partition: PartitionPath
   readonly segment: bigint
 } {
-  const { fs, dir, shown, node } = partition
+  const { fs, dir, displayPath, node } = partition
   const segment = offsetOfFileName(name) ?? 0n
   let lastOffset = segment
-  for (const batch of believedHeaders(fs, path)) lastOffset = highest(lastOffset, batch.lastOffset)
+  for (const batch of uncheckedHeaders(fs, path)) lastOffset = highest(lastOffset, batch.lastOffset)
   const view = new UndeletedView(fs, dir, { baseOffset: segment, lastOffset })
   return {
-    partition: { ...partitionPath(view, dir, shown, node), keptStartOffset: segment },
+    partition: { ...partitionPath(view, dir, displayPath, node), keptStartOffset: segment },
     segment,
   }
 }
@@ -82,8 +82,8 @@ class UndeletedView extends RenamingFileSystem {
       const { baseOffset: offset, suffix } = parseFileName(name) ?? {}
       if (offset === undefined) return name
       if (suffix === '') return offset > lastOffset ? name : []
-      const isShown = suffix === DELETED_SUFFIX && (offset === baseOffset || offset > lastOffset)
-      return isShown ? name.slice(0, -suffix.length) : []
+      const isRestored = suffix === DELETED_SUFFIX && (offset === baseOffset || offset > lastOffset)
+      return isRestored ? name.slice(0, -suffix.length) : []
     })
     return [...new Set(names)].sort()
   }

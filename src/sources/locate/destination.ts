@@ -11,19 +11,19 @@ import {
   freeNameRefusal,
   hasWriterFiles,
   holdsSegments,
-  isDataRoot,
+  isLogDir,
   isFolder,
-  isLogFolder,
+  isConfirmedLogWithSegments,
   isNamedPartition,
   isValidTopicName,
   type NameRefusal,
-  parsePartitionFolder,
-  partitionFolderName,
+  parsePartitionDir,
+  partitionDirName,
   refuseUnfinished,
 } from '../../storage/index.ts'
-import { refuseLinkOutOfRoot } from './links.ts'
+import { refuseLinkOutOfLogDir } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
-import { follow } from './resolve-path.ts'
+import { followPath } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
 
 /**
@@ -39,7 +39,7 @@ export function destinationOf(
   fs: FileSystem = diskFileSystem,
 ): string {
   const hint = 'give the directory of one partition, such as data/orders-0'
-  const found = fs.stat(resolve(path)) === undefined ? undefined : follow(fs, path)
+  const found = fs.stat(resolve(path)) === undefined ? undefined : followPath(fs, path)
   const dir = found?.absolute ?? resolve(path)
   if (found?.isFile === true) throw new InvalidArgumentError(`${path} is not a directory`, { hint })
   const refusal = isPartitionName(dir) ? undefined : refusalOf(fs, path, dir)
@@ -47,7 +47,8 @@ export function destinationOf(
     throw new InvalidArgumentError(`${path || '""'} ${refusal.reason}`, { hint: refusal.hint })
   refuseUnfinished(fs, path, dir)
   if (found !== undefined && !holdsSegments(fs, dir)) refuseVolume(fs, dir, path)
-  if (found !== undefined && !options.followLinks) refuseLinkOutOfRoot(fs, { dir, shown: path })
+  if (found !== undefined && !options.followLinks)
+    refuseLinkOutOfLogDir(fs, { dir, displayPath: path })
   return dir
 }
 
@@ -56,21 +57,22 @@ export function destinationOf(
  * log, where no command would read them with that log. This happens if the user forgets the
  * destination, so that the last match of a shell pattern is taken for it.
  */
-export function refuseTopicInLog(root: string, topic: string): void {
+export function refuseTopicInLog(logDir: string, topic: string): void {
   const fs = diskFileSystem
-  let dir = resolve(root)
+  let dir = resolve(logDir)
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
-  if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
+  if (!isFolder(fs, dir) || isLogDir(fs, dir)) return
   const isPartition = isPartitionName(dir) && isNamedPartition(fs, dir)
   // A user may be allowed to write to a directory but not to list it. A directory that cannot be
   // listed is not assumed to be a log.
-  if (!isPartition && bestEffort(() => isLogFolder(fs, dir)) !== true) return
-  const isRoot = dir === resolve(root)
-  if (isRoot && fs.list(dir).some((name) => parsePartitionFolder(name)?.topic === topic)) return
-  if (!isRoot && !hasWriterFiles(fs, dir)) return
+  if (!isPartition && bestEffort(() => isConfirmedLogWithSegments(fs, dir)) !== true) return
+  const isLogDirItself = dir === resolve(logDir)
+  if (isLogDirItself && fs.list(dir).some((name) => parsePartitionDir(name)?.topic === topic))
+    return
+  if (!isLogDirItself && !hasWriterFiles(fs, dir)) return
   throw new InvalidArgumentError(
-    `${root} is ${isRoot ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,
-    { file: root, hint: 'with --topic, the destination is a directory of partitions' },
+    `${logDir} is ${isLogDirItself ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,
+    { file: logDir, hint: 'with --topic, the destination is a directory of partitions' },
   )
 }
 
@@ -86,7 +88,7 @@ function refusalOf(fs: FileSystem, path: string, dir: string): NameRefusal | und
       reason: 'does not name a directory',
       hint: 'give a directory on the disk, such as ./events',
     }
-  if (parsePartitionFolder(basename(dir))?.suffix !== undefined)
+  if (parsePartitionDir(basename(dir))?.suffix !== undefined)
     return {
       reason: 'is named like a partition that Kafka deletes, moves or has set aside',
       hint: 'give it another name',
@@ -101,12 +103,12 @@ function refusalOf(fs: FileSystem, path: string, dir: string): NameRefusal | und
  * were copied there, or no segments, so that the log would be `new`. Returns undefined for a path
  * that a writer refuses, and for a path that is named like a partition.
  */
-export function freelyNamed(path: string): 'log' | 'segments' | 'new' | undefined {
+export function classifyFreelyNamed(path: string): 'log' | 'segments' | 'new' | undefined {
   const fs = diskFileSystem
   const dir = resolve(path)
   if (isPartitionName(dir) || refusalOf(fs, path, dir) !== undefined) return undefined
   if (!holdsSegments(fs, dir)) return 'new'
-  return isLogFolder(fs, dir) ? 'log' : 'segments'
+  return isConfirmedLogWithSegments(fs, dir) ? 'log' : 'segments'
 }
 
 /**
@@ -117,7 +119,7 @@ export function partitionNameFor(dir: string): string {
   const name = basename(dir).replaceAll(/[^\w.-]/g, '_')
   // A number with more than four digits is unlikely to be a partition number.
   const [, topic = name, partition = '0'] = /^(.*?[^-_.\d])[-_.]*(\d{0,4})$/.exec(name) ?? []
-  return isValidTopicName(topic) ? partitionFolderName(topic, Number(partition)) : 'orders-0'
+  return isValidTopicName(topic) ? partitionDirName(topic, Number(partition)) : 'orders-0'
 }
 
 /**
@@ -125,6 +127,10 @@ export function partitionNameFor(dir: string): string {
  * `-delete`.
  */
 export function isPartitionName(path: string): boolean {
-  const folder = parsePartitionFolder(basename(resolve(path)))
-  return folder !== undefined && folder.suffix === undefined && isValidTopicName(folder.topic)
+  const parsedName = parsePartitionDir(basename(resolve(path)))
+  return (
+    parsedName !== undefined &&
+    parsedName.suffix === undefined &&
+    isValidTopicName(parsedName.topic)
+  )
 }

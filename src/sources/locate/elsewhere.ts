@@ -10,22 +10,22 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { REMOTE_HINT, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { offsetOfFileName, parsePartitionFolder } from '../../storage/index.ts'
+import { offsetOfFileName, parsePartitionDir } from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { searchTime } from '../scan/time-search.ts'
 import { findGzipped, gunzipHint } from '../losses/gzipped-segments.ts'
-import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
-import { findPassedOver, type PassedOver } from './passed-over.ts'
+import { skippedEntryNotes, type ProposedCommand } from './passed-over-note.ts'
+import { findSkippedEntries, type SkippedEntry } from './passed-over.ts'
 import { isRepairBackup } from './repair-backup.ts'
-import { type PartitionPath, type ResolvedPath, shownOn } from './resolve-path.ts'
+import { type PartitionPath, type ResolvedPath, toDisplayText } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { findUnreadOffsets, holdsUnreadLog, unreadLogsIn } from './unread-records.ts'
 
 /**
  * The range of records that a command reads from each partition. All records are read by default.
  */
-export interface ReadRange {
+export interface RequestedRange {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
   readonly startTimestamp?: bigint | undefined
   readonly endOffset?: bigint | undefined
@@ -33,7 +33,7 @@ export interface ReadRange {
 }
 
 /** Describes which part of its source a command reads. */
-export interface Reading {
+export interface ReadScope {
   /** The partitions that are read. The default is all partitions that the source has chosen. */
   readonly read?: readonly PartitionPath[]
   /**
@@ -41,7 +41,7 @@ export interface Reading {
    * therefore do not count as skipped.
    */
   readonly taken?: readonly PartitionPath[]
-  readonly range?: ReadRange | undefined
+  readonly range?: RequestedRange | undefined
   /**
    * The last part of the hint, which says how the user can accept a partial answer. The default
    * proposes `--skip-damaged`.
@@ -61,10 +61,10 @@ export interface Reading {
 export function omissionsInRange(
   source: Source,
   partition: PartitionPath,
-  range: ReadRange,
+  range: RequestedRange,
 ): Omission[] {
-  const unread = source.passedOver.filter(
-    (each) => each.around?.dir === partition.dir && isInRange(each, range),
+  const unread = source.skippedEntries.filter(
+    (each) => each.parentPartition?.dir === partition.dir && isInRange(each, range),
   )
   return [...remoteOmissions([partition], { range }), ...unreadOmissions(source, unread, {})]
 }
@@ -73,41 +73,48 @@ export function omissionsInRange(
  * Returns the skipped files and directories that have records which belong in the answer. A
  * directory that is not named like a partition counts only if no topic is chosen.
  */
-export function unreadIn(
+export function skippedWithRecords(
   source: Source,
-  { read, taken = [], range = {} }: Reading,
-): readonly PassedOver[] {
+  { read, taken = [], range = {} }: ReadScope,
+): readonly SkippedEntry[] {
   const { fs, topics, named, chooses } = source
-  const passedOver = [...source.passedOver, ...findPassedOver({ fs, paths: [], named: [] }, taken)]
-  if (passedOver.length === 0) return []
-  const dirs = new Set([...(read ?? wholeIn(source.best())), ...taken].map(({ dir }) => dir))
-  const roots = named
+  const skipped = [
+    ...source.skippedEntries,
+    ...findSkippedEntries({ fs, paths: [], named: [] }, taken),
+  ]
+  if (skipped.length === 0) return []
+  const dirs = new Set(
+    [...(read ?? wholePartitionsIn(source.best())), ...taken].map(({ dir }) => dir),
+  )
+  const logDirs = named
     .filter((found) => found.kind === 'data-root')
-    .map((root) => ({ ...root, partitions: [...root.partitions, ...taken] }))
-  return passedOver.filter((each) => {
-    const { path, kind, around } = each
-    if (around !== undefined) return dirs.has(around.dir) && isInRange(each, range)
-    const partition = kind === 'unreadable' ? parsePartitionFolder(basename(path)) : undefined
+    .map((logDir) => ({ ...logDir, partitions: [...logDir.partitions, ...taken] }))
+  return skipped.filter((each) => {
+    const { path, kind, parentPartition } = each
+    if (parentPartition !== undefined)
+      return dirs.has(parentPartition.dir) && isInRange(each, range)
+    const partition = kind === 'unreadable' ? parsePartitionDir(basename(path)) : undefined
     // A partition that the metadata log knows is reported as an absent partition instead, with more
     // detail.
-    if (partition !== undefined && roots.some(({ node }) => node.absenceOf(partition))) return false
+    if (partition !== undefined && logDirs.some(({ node }) => node.absenceOf(partition)))
+      return false
     const isChosen = partition === undefined ? topics === undefined : chooses(partition)
     return (
-      isChosen && !taken.some(({ dir }) => dir === resolve(path)) && holdsUnreadLog(each, roots)
+      isChosen && !taken.some(({ dir }) => dir === resolve(path)) && holdsUnreadLog(each, logDirs)
     )
   })
 }
 
 function isInRange(
-  file: PassedOver,
-  { startAt = 'earliest', startTimestamp, endOffset }: ReadRange,
+  file: SkippedEntry,
+  { startAt = 'earliest', startTimestamp, endOffset }: RequestedRange,
 ): boolean {
   const { from, to } = findUnreadOffsets(file) ?? {}
-  if (file.around === undefined || from === undefined || from >= (endOffset ?? from + 1n))
+  if (file.parentPartition === undefined || from === undefined || from >= (endOffset ?? from + 1n))
     return false
   if (to === undefined) return true
   if (startAt !== 'earliest') return startAt !== 'latest' && startAt < to
-  return startsBefore(file.around, to, startTimestamp)
+  return startsBefore(file.parentPartition, to, startTimestamp)
 }
 
 /**
@@ -116,49 +123,54 @@ function isInRange(
  */
 export function unreadOmissions(
   source: Source,
-  unread: readonly PassedOver[],
-  options: Reading,
-  command?: TakingCommand,
+  unread: readonly SkippedEntry[],
+  options: ReadScope,
+  command?: ProposedCommand,
 ): Omission[] {
   const { fs } = source
   const [first] = unread
   if (first === undefined) return []
-  const { around, path } = first
+  const { parentPartition, path } = first
   const hint = source.mounts?.links.includes(path)
     ? 'create the archive with "tar -h"'
-    : around === undefined
+    : parentPartition === undefined
       ? directoryHint(source, first, options)
-      : segmentHint(around, findUnreadOffsets(first)?.from ?? 0n)
-  return elsewhere(passedOverNotes(fs, unread, command), hint, options, shownOn(fs, path))
+      : segmentHint(parentPartition, findUnreadOffsets(first)?.from ?? 0n)
+  return elsewhereOmissions(
+    skippedEntryNotes(fs, unread, command),
+    hint,
+    options,
+    toDisplayText(fs, path),
+  )
 }
 
 /**
  * Words the hint on how to read the records from the offset `from` on, which are in a skipped file
  * of a partition directory.
  */
-function segmentHint(around: PartitionPath, from: bigint): string {
-  if (isRepairBackup(around))
-    return `"kafkats copy ${shellQuoted(around.shown)} TOPIC-0" makes a partition of all records in this backup`
-  const gzipped = findGzipped(around, { from, to: from + 1n })
+function segmentHint(parentPartition: PartitionPath, from: bigint): string {
+  if (isRepairBackup(parentPartition))
+    return `"kafkats copy ${shellQuoted(parentPartition.displayPath)} TOPIC-0" makes a partition of all records in this backup`
+  const gzipped = findGzipped(parentPartition, { from, to: from + 1n })
   return gzipped === undefined
-    ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`
-    : gunzipHint(around.shown, gzipped)
+    ? `give the segment Kafka's name and form again, or move it out of ${parentPartition.displayPath}`
+    : gunzipHint(parentPartition.displayPath, gzipped)
 }
 
 /** Words the hint on how to read the logs in a skipped directory. */
 function directoryHint(
   { fs, named }: Source,
-  { path, kind }: PassedOver,
-  { needsPartitionNames = false }: Reading,
+  { path, kind }: SkippedEntry,
+  { needsPartitionNames = false }: ReadScope,
 ): string {
   if (kind === 'unreadable') return 'make it readable, or choose with --topic'
-  const roots = named.filter((found) => found.kind === 'data-root')
+  const logDirs = named.filter((found) => found.kind === 'data-root')
   const taken = new Set(named.flatMap(partitionsAt).map(({ name }) => name))
-  const logs = needsPartitionNames ? unreadLogsIn(fs, path, roots) : []
+  const logs = needsPartitionNames ? unreadLogsIn(fs, path, logDirs) : []
   const misnamed = logs.find(({ name, partition }) => partition < 0 || taken.has(name))
   if (misnamed === undefined) return 'name it too, or choose with --topic'
-  const isInRoot = roots.some(({ dir }) => dir === dirname(misnamed.dir))
-  return `choose with --topic, or rename ${misnamed.shown} to TOPIC-0 with the name of a new topic${isInRoot ? '' : ', and name it too'}`
+  const isInLogDir = logDirs.some(({ dir }) => dir === dirname(misnamed.dir))
+  return `choose with --topic, or rename ${misnamed.displayPath} to TOPIC-0 with the name of a new topic${isInLogDir ? '' : ', and name it too'}`
 }
 
 /**
@@ -167,10 +179,10 @@ function directoryHint(
  */
 export function remoteOmissions(
   partitions: readonly PartitionPath[],
-  options: Reading,
+  options: ReadScope,
 ): Omission[] {
   const tiered = partitions.filter((each) => needsRemote(each, options.range ?? {}))
-  return elsewhere(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
+  return elsewhereOmissions(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
 }
 
 /**
@@ -180,7 +192,7 @@ export function remoteOmissions(
  */
 function needsRemote(
   partition: PartitionPath,
-  { startAt = 'earliest', startTimestamp }: ReadRange,
+  { startAt = 'earliest', startTimestamp }: RequestedRange,
 ): boolean {
   if (startAt !== 'earliest') return false
   const { origin, node, dir, logNames } = partition
@@ -209,10 +221,10 @@ function startsBefore(
  * Combines the sentences in `texts` into one omission with the cause `elsewhere`. Returns none if
  * there are no sentences.
  */
-export function elsewhere(
+export function elsewhereOmissions(
   texts: readonly string[],
   hint: string,
-  { otherwise = '--skip-damaged takes only what is here' }: Reading,
+  { otherwise = '--skip-damaged takes only what is here' }: ReadScope,
   file?: string,
 ): Omission[] {
   if (texts.length === 0) return []
@@ -232,6 +244,6 @@ export function elsewhere(
  * Returns the partitions that are named as a whole. Files are left out, because a segment that is
  * named by itself lacks nothing.
  */
-export function wholeIn(named: readonly ResolvedPath[]): readonly PartitionPath[] {
+export function wholePartitionsIn(named: readonly ResolvedPath[]): readonly PartitionPath[] {
   return named.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
 }

@@ -68,7 +68,7 @@ const PACKERS: Readonly<Record<string, string>> = {
  * Splits a name around its last Kafka suffix, such as `a.log.bak` into `a`, `.log` and `.bak`. If
  * there is no such suffix, the stem is the name without its extension.
  */
-export function splitName(name: string): {
+export function splitKafkaFileName(name: string): {
   readonly stem: string
   readonly suffix: Suffix | undefined
   readonly rest: string
@@ -81,7 +81,7 @@ export function splitName(name: string): {
  * Whether the bytes look like text. A segment never does, because every batch has a zero byte in
  * its header.
  */
-export function isText(head: Buffer): boolean {
+export function looksLikeText(head: Buffer): boolean {
   return head.length > 0 && head.every((byte) => byte >= 0x07)
 }
 
@@ -90,7 +90,7 @@ export function isText(head: Buffer): boolean {
  * judging by the present name or the contents. Returns undefined for any other file.
  */
 export function findFixedName(name: string, head: Buffer): string | undefined {
-  if (head.length > 0 && !isText(head)) return undefined
+  if (head.length > 0 && !looksLikeText(head)) return undefined
   const text = head.toString('latin1')
   return (
     FIXED_NAMES.find((each) => name.includes(each)) ??
@@ -103,9 +103,9 @@ export function findFixedName(name: string, head: Buffer): string | undefined {
  * A damaged file is assumed to be what its name says.
  */
 export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix | undefined {
-  const { stem, suffix } = splitName(name)
+  const { stem, suffix } = splitKafkaFileName(name)
   if (packerOf(head) !== undefined) return undefined
-  if (isText(head)) return /^\d{20}/.test(stem) ? suffix : undefined
+  if (looksLikeText(head)) return /^\d{20}/.test(stem) ? suffix : undefined
   // An empty file can be judged only by its name.
   if (head.length === 0) return suffix ?? (['', '.gz'].includes(extname(name)) ? '.log' : undefined)
   if (suffix === '.log' || suffix === '.checkpoint') return suffix
@@ -158,7 +158,7 @@ export function foreignFileError(file: string, head: Buffer): NotAPartitionError
       hint: "tar writes that if it finds none of its files, so check their names; an unused index or a preallocated segment can be read under Kafka's name",
     })
   }
-  const what = isText(head)
+  const what = looksLikeText(head)
     ? 'is not a segment: it is text'
     : 'is not a Kafka file: it holds no batch, index or snapshot'
   return new NotAPartitionError(`${file} ${what}`, {

@@ -19,7 +19,7 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { type FilePath, shownOn } from './resolve-path.ts'
+import { type FilePath, toDisplayText } from './resolve-path.ts'
 import { BOOTSTRAP_NAME } from '../../internal-topics/metadata/log.ts'
 
 /**
@@ -85,19 +85,19 @@ export function dumpTarget(path: string): DumpTarget | undefined {
 }
 
 /** Like {@link dumpTarget}, but throws NotAPartitionError for a file that cannot be dumped. */
-export function needDumpTarget({ shown }: FilePath): DumpTarget {
-  const target = dumpTarget(shown)
+export function requireDumpTarget({ displayPath }: FilePath): DumpTarget {
+  const target = dumpTarget(displayPath)
   if (target !== undefined) return target
-  throw new NotAPartitionError(`${shown} is not a file that can be dumped`, {
-    file: shown,
+  throw new NotAPartitionError(`${displayPath} is not a file that can be dumped`, {
+    file: displayPath,
     hint: 'the name must end with .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint, or be that of a checkpoint, partition.metadata, meta.properties or quorum-state',
   })
 }
 
 /** The files of a directory that can be dumped, in the order of their names. */
-export function dumpTargetsIn(fs: FileSystem, folder: string): DumpTarget[] {
-  return fs.list(folder).flatMap((name) => {
-    const path = shownOn(fs, join(folder, name))
+export function dumpTargetsIn(fs: FileSystem, dir: string): DumpTarget[] {
+  return fs.list(dir).flatMap((name) => {
+    const path = toDisplayText(fs, join(dir, name))
     const target = fs.stat(path)?.isFile === true ? dumpTarget(path) : undefined
     return target === undefined ? [] : [target]
   })

@@ -9,9 +9,9 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
-import { extentOf, type ReplicaExtent } from './replica-extent.ts'
+import { replicaExtentOf, type ReplicaExtent } from './replica-extent.ts'
 import { ranked } from './replicas.ts'
-import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from './resolve-path.ts'
 
 /**
  * The interval at which the replicas are compared. A healthy follower copies a batch in far less
@@ -28,7 +28,7 @@ const CHECKPOINT_LAG_MS = 10_000
  * The leader epoch and the offset at which a log ends. The epoch is compared first, because a
  * leader that was cut off may have the longest log.
  */
-export interface Reach {
+export interface LogReach {
   readonly epoch: number
   readonly offset: bigint
 }
@@ -37,7 +37,7 @@ export interface Reach {
  * The position that a reader has reached, with the directory and the topic id of the replica that
  * it is reading.
  */
-export interface ReadSoFar extends Reach {
+export interface ReadSoFar extends LogReach {
   readonly dir: string
   readonly topicId: string | undefined
 }
@@ -62,14 +62,14 @@ export class FollowedReplicas {
    * The topic ids that had been seen when the reader arrived at its current topic id. Any other id
    * belongs to a newer topic of the same name.
    */
-  #formerIds: ReadonlySet<string | undefined> = new Set()
+  #previousIds: ReadonlySet<string | undefined> = new Set()
   #topicId: string | undefined
   #comparedAtMs = performance.now()
   /**
    * The end of the replica that was found ahead of the reader's, and the time at which that was
    * noticed. Undefined if no replica was ahead.
    */
-  #lead: (Reach & { readonly atMs: number }) | undefined
+  #lead: (LogReach & { readonly atMs: number }) | undefined
 
   /** @param isCommitted whether the reader stops at the checkpointed high watermark */
   constructor(cluster: ClusterPaths, { name, topic }: PartitionPath, isCommitted: boolean) {
@@ -119,13 +119,13 @@ export class FollowedReplicas {
 
   #compare(
     read: ReadSoFar,
-    reachOf: (replica: SeenReplica) => Reach,
+    reachOf: (replica: SeenReplica) => LogReach,
   ): Record<'own' | 'best' | 'newer', SeenReplica | undefined> {
-    if (read.topicId !== this.#topicId) this.#formerIds = new Set(this.#seenIds)
+    if (read.topicId !== this.#topicId) this.#previousIds = new Set(this.#seenIds)
     this.#topicId = read.topicId
     // A replica that cannot be read now is compared again the next time.
     const all = this.#cluster
-      .placesOf(this.#name)
+      .replicaPathsOf(this.#name)
       .flatMap((path) => bestEffort(() => this.#replicaAt(path)) ?? [])
     const isSame = ({ topicId }: SeenReplica): boolean =>
       topicId === undefined || topicId === (read.topicId ?? topicId)
@@ -144,7 +144,7 @@ export class FollowedReplicas {
       (each) => reachOf(each).offset,
     ])
     const [newer] = ranked(
-      all.filter((each) => !isSame(each) && !this.#formerIds.has(each.topicId)),
+      all.filter((each) => !isSame(each) && !this.#previousIds.has(each.topicId)),
       [(each) => each.lastTimestamp],
     )
     return { own, best, newer }
@@ -156,25 +156,25 @@ export class FollowedReplicas {
     const stat = last === undefined ? undefined : fs.stat(join(dir, last))
     if (stat === undefined) return undefined
     // The checkpoint is read before the log, so that it is never newer than the log.
-    const highWatermark = rootStateOf(path)?.highWatermark
+    const highWatermark = logDirStateOf(path)?.highWatermark
     const state = [logNames[0], last, stat.inode, stat.size, stat.mtimeMs, highWatermark].join()
     const seen = this.#seen.get(dir)
     if (seen?.state === state) return seen.replica
-    const replica = { path, topicId: topicIdIn(fs, dir), ...extentOf(path, 'headers') }
+    const replica = { path, topicId: topicIdIn(fs, dir), ...replicaExtentOf(path, 'headers') }
     this.#seen.set(dir, { state, replica })
     this.#seenIds.add(replica.topicId)
     return replica
   }
 }
 
-function logEndOf({ lastEpoch, logEndOffset }: ReplicaExtent): Reach {
+function logEndOf({ lastEpoch, logEndOffset }: ReplicaExtent): LogReach {
   return { epoch: lastEpoch, offset: logEndOffset }
 }
 
-function committedEndOf({ lastEpoch, logEndOffset, highWatermark }: ReplicaExtent): Reach {
+function committedEndOf({ lastEpoch, logEndOffset, highWatermark }: ReplicaExtent): LogReach {
   return { epoch: lastEpoch, offset: lowest(logEndOffset, highWatermark) }
 }
 
-function isAhead(a: Reach, b: Reach): boolean {
+function isAhead(a: LogReach, b: LogReach): boolean {
   return a.epoch === b.epoch ? a.offset > b.offset : a.epoch > b.epoch
 }

@@ -8,12 +8,12 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type FileSystem,
   holdsProgramLogs,
-  isDataRoot,
-  parsePartitionFolder,
+  isLogDir,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
-import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
-import { nodeAround } from './resolve-path.ts'
+import { locationText } from '../../internal-topics/placement/notes.ts'
+import { nodeLayoutOf } from './resolve-path.ts'
 
 /**
  * Throws InvalidArgumentError if `dir` is a log directory or lies in one, because brokers refuse to
@@ -22,18 +22,18 @@ import { nodeAround } from './resolve-path.ts'
  *
  * @param option the flag that named the directory, for the hint. Undefined if it was an argument.
  */
-export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?: string): void {
-  for (let path = resolve(folder); ; path = dirname(path)) {
+export function refuseForeignDir(fs: FileSystem, dir: string, option?: string): void {
+  for (let path = resolve(dir); ; path = dirname(path)) {
     const parent = dirname(path)
     if (parent === path) return
-    const root = isDataRoot(fs, path) ? path : isDataRoot(fs, parent) ? parent : undefined
-    if (root === undefined) continue
-    if (root === parent && parsePartitionFolder(basename(path)) !== undefined) return
-    if (holdsProgramLogs(fs, root)) return
+    const logDir = isLogDir(fs, path) ? path : isLogDir(fs, parent) ? parent : undefined
+    if (logDir === undefined) continue
+    if (logDir === parent && parsePartitionDir(basename(path)) !== undefined) return
+    if (holdsProgramLogs(fs, logDir)) return
     throw new InvalidArgumentError(
-      `${folder} is in the log directory ${root}: brokers refuse to start when it holds a directory that is not a partition`,
+      `${dir} is in the log directory ${logDir}: brokers refuse to start when it holds a directory that is not a partition`,
       {
-        file: folder,
+        file: dir,
         hint: `name a directory elsewhere${option === undefined ? '' : ` with ${option}`}`,
       },
     )
@@ -45,15 +45,15 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
  * existing directory is accepted. A new partition directory is also refused if the metadata log
  * places that partition elsewhere.
  */
-export function refuseNewStranger(
+export function refuseNewForeignDir(
   fs: FileSystem,
-  folder: string,
+  dir: string,
   option?: string,
   nodes?: NodeLookup,
 ): void {
-  if (fs.exists(resolve(folder))) return
-  refuseStrangerInDataRoot(fs, folder, option)
-  refuseSecondDirectory(fs, folder, nodes)
+  if (fs.exists(resolve(dir))) return
+  refuseForeignDir(fs, dir, option)
+  refuseSecondDirectory(fs, dir, nodes)
 }
 
 /**
@@ -61,22 +61,18 @@ export function refuseNewStranger(
  * Kafka does not start with a partition in two log directories, and renames a partition that
  * belongs on other brokers to `-stray`.
  */
-function refuseSecondDirectory(
-  fs: FileSystem,
-  folder: string,
-  nodes: NodeLookup | undefined,
-): void {
-  const partition = parsePartitionFolder(basename(resolve(folder)))
-  const absent = partition && nodeAround(fs, folder, nodes)?.absenceOf(partition)
-  if (absent === undefined || absent.whereabouts.kind === 'missing') return
-  const { name, whereabouts } = absent
+function refuseSecondDirectory(fs: FileSystem, dir: string, nodes: NodeLookup | undefined): void {
+  const partition = parsePartitionDir(basename(resolve(dir)))
+  const absent = partition && nodeLayoutOf(fs, dir, nodes)?.absenceOf(partition)
+  if (absent === undefined || absent.location.kind === 'missing') return
+  const { name, location } = absent
   throw new InvalidArgumentError(
-    `${folder} was not created, because ${name} is ${whereaboutsText(whereabouts)}`,
+    `${dir} was not created, because ${name} is ${locationText(location)}`,
     {
-      file: folder,
+      file: dir,
       hint:
-        whereabouts.kind === 'other-brokers'
-          ? `broker ${whereabouts.brokers.join(', ')} has it; --bootstrap-server writes to the running cluster`
+        location.kind === 'other-brokers'
+          ? `broker ${location.brokers.join(', ')} has it; --bootstrap-server writes to the running cluster`
           : `name the directory ${name} there; Kafka does not start with a partition in two log directories`,
     },
   )

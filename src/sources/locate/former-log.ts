@@ -25,7 +25,7 @@ import {
   offsetOfPassMark,
   type OffsetPosition,
   offsetsOfFiles,
-  type RootState,
+  type LogDirState,
   SNAPSHOT_SUFFIX,
   storedOffsetsOf,
   SWAP_SUFFIX,
@@ -38,7 +38,7 @@ import { unlisted } from '../scan/partition-listing.ts'
 import type { PartitionDir } from './log-place.ts'
 
 /** The contents of a segment according to its offset index and its time index. */
-export interface FormerSegment {
+export interface ExpectedSegment {
   readonly entries: readonly OffsetPosition[]
   /** The last entry of the time index, or undefined if it has none. */
   readonly newest: TimestampOffset | undefined
@@ -61,7 +61,7 @@ type EntryReader = <E extends { readonly offset: bigint }>(
  * The contents of a log before any damage, according to its side files. The constructor reads only
  * the file names and the checkpoints. Indexes and leader epochs are read on demand.
  */
-export class FormerLog {
+export class ExpectedLog {
   /**
    * The file system in which the `.swap` segments of a finished compaction appear under their final
    * names.
@@ -76,7 +76,7 @@ export class FormerLog {
    * The partition's entries in the checkpoints of its log directory. Undefined outside a log
    * directory.
    */
-  readonly root: RootState | undefined
+  readonly logDirState: LogDirState | undefined
   /** The offset below which records were deleted on purpose. */
   readonly logStartOffset: bigint
   /** The base offsets of the segments that have a `.log` file, in ascending order. */
@@ -105,7 +105,7 @@ export class FormerLog {
   readonly #markedBelow: bigint
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
-  #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
+  #last: { readonly base: bigint; readonly segment: ExpectedSegment } | undefined
 
   /**
    * @param checkpoints `current` checks the disk for newer checkpoints and lists the directory
@@ -117,12 +117,12 @@ export class FormerLog {
     const fs = checkpoints === 'current' ? current : log.fs
     const { dir, node = new NodeLayout([], { fs: current }), keptStartOffset } = log
     const path = resolve(dir)
-    const [root, name] = [dirname(path), basename(path)]
+    const [logDir, name] = [dirname(path), basename(path)]
     const view =
       checkpoints === 'current' || current !== node.fs
-        ? node.currentViewOf(root, current)
-        : node.viewOf(root)
-    this.root = view.stateOf(name)
+        ? node.currentViewOf(logDir, current)
+        : node.viewOf(logDir)
+    this.logDirState = view.stateOf(name)
     const listed = fs.list(dir)
     this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
     this.storedFs = fs
@@ -135,9 +135,9 @@ export class FormerLog {
       const offsets = checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME)
       return () => offsets.get(checkpointedName(name))
     }
-    this.#cleanedTo = this.root === undefined ? () => claimed : cleanedToIn(view)
-    this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(root, current))()
-    const stored = storedOffsetsOf(current, dir, this.root)
+    this.#cleanedTo = this.logDirState === undefined ? () => claimed : cleanedToIn(view)
+    this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(logDir, current))()
+    const stored = storedOffsetsOf(current, dir, this.logDirState)
     const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
     this.#markedBelow = highest(0n, stored.compactedBelow, ...marks)
     const deleted = offsetsOfFiles(names, DELETED_SUFFIX)
@@ -177,7 +177,7 @@ export class FormerLog {
    * cleaner may have finished since the node's checkpoints were read.
    */
   isCleanedByNow(offset: bigint): boolean {
-    return this.root !== undefined && (this.#readCleanedTo() ?? 0n) >= offset
+    return this.logDirState !== undefined && (this.#readCleanedTo() ?? 0n) >= offset
   }
 
   get epochs(): readonly EpochEntry[] {
@@ -192,7 +192,7 @@ export class FormerLog {
     ))
   }
 
-  segment(base: bigint): FormerSegment {
+  segment(base: bigint): ExpectedSegment {
     if (this.#last?.base !== base) this.#last = { base, segment: this.#read(base, risingEntries) }
     return this.#last.segment
   }
@@ -207,7 +207,7 @@ export class FormerLog {
     return endOffset > offset ? endOffset : undefined
   }
 
-  #read(base: bigint, entriesOf: EntryReader): FormerSegment {
+  #read(base: bigint, entriesOf: EntryReader): ExpectedSegment {
     const { fs, dir } = this
     const options = { baseOffset: base, writable: false }
     const entries = withIndex(

@@ -9,13 +9,13 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import type { Batch } from '../../records/batch.ts'
-import { type FileSystem, freeLogsIn, offsetOfFileName } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { type FileSystem, freelyNamedLogsIn, offsetOfFileName } from '../../storage/index.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 import { VolumeError } from './below.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import {
-  type DataRootPath,
-  follow,
+  type LogDirPath,
+  followPath,
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
@@ -23,7 +23,7 @@ import {
 } from './resolve-path.ts'
 
 /** The identity of a batch, by which it is recognized in another log. */
-type Mark = Pick<Batch, 'lastOffset' | 'crc'>
+type BatchIdentity = Pick<Batch, 'lastOffset' | 'crc'>
 
 /**
  * Resolves a directory that has only freely named logs as a log directory without partitions.
@@ -37,13 +37,15 @@ export function asDirectoryOfLogs(
     path,
     nodes,
   }: { readonly fs: FileSystem; readonly path: string; readonly nodes: NodeLookup },
-): DataRootPath {
+): LogDirPath {
   if (!(error instanceof VolumeError)) throw error
-  const { absolute: dir, shown } = follow(fs, path)
+  const { absolute: dir, displayPath } = followPath(fs, path)
   const otherNames = fs.list(dir)
-  const logs = new Set(freeLogsIn(fs, dir, otherNames).map((name) => join(shown, name)))
+  const logs = new Set(
+    freelyNamedLogsIn(fs, dir, otherNames).map((name) => join(displayPath, name)),
+  )
   if (!error.below.every((each) => logs.has(each))) throw error
-  return { kind: 'data-root', dir, shown, partitions: [], otherNames, node: nodes(dir) }
+  return { kind: 'data-root', dir, displayPath, partitions: [], otherNames, node: nodes(dir) }
 }
 
 /**
@@ -51,13 +53,13 @@ export function asDirectoryOfLogs(
  * logs that the user has also named directly.
  */
 export function freeLogsOf(
-  root: DataRootPath,
+  logDir: LogDirPath,
   named: readonly ResolvedPath[],
 ): readonly PartitionPath[] {
-  const { dir, shown, node, otherNames, partitions } = root
+  const { dir, displayPath, node, otherNames, partitions } = logDir
   const { fs } = node
-  const free = freeLogsIn(fs, dir, otherNames.toSorted())
-    .map((name) => partitionPath(fs, join(dir, name), join(shown, name), node))
+  const free = freelyNamedLogsIn(fs, dir, otherNames.toSorted())
+    .map((name) => partitionPath(fs, join(dir, name), join(displayPath, name), node))
     .filter((log) => !isRepairBackup(log))
   const isNamed = (log: PartitionPath): boolean =>
     named.some((it) => (it.kind === 'file' ? it.partition : it).dir === log.dir)
@@ -81,8 +83,8 @@ export function withoutSpares(
   const lastOf = memoized((log: PartitionPath) => bestEffort(() => findLast(log)))
   const byStart = Map.groupBy(all, (log) => firstOf(log)?.crc)
   const isCopy = (log: PartitionPath, of: PartitionPath): boolean => {
-    const isShared = (mark: Mark | undefined): boolean =>
-      mark !== undefined && bestEffort(() => findBatch(of, mark.lastOffset))?.crc === mark.crc
+    const isShared = (batch: BatchIdentity | undefined): boolean =>
+      batch !== undefined && bestEffort(() => findBatch(of, batch.lastOffset))?.crc === batch.crc
     if (!log.name.includes(of.name)) return isShared(firstOf(log)) && isShared(lastOf(log))
     const { topicId } = sideFilesOf(log)
     const isOfTopic = topicId !== undefined && topicId === sideFilesOf(of).topicId
@@ -105,24 +107,27 @@ export function withoutSpares(
  * Returns the first batch whose last offset is at least `offset`, in the segment that would contain
  * that offset. Returns undefined if the segment has no such batch. Throws StorageIoError.
  */
-export function findBatch({ fs, dir, logNames }: PartitionPath, offset: bigint): Mark | undefined {
+export function findBatch(
+  { fs, dir, logNames }: PartitionPath,
+  offset: bigint,
+): BatchIdentity | undefined {
   const name = logNames.findLast((each) => (offsetOfFileName(each) ?? 0n) <= offset)
-  for (const { lastOffset, crc } of name === undefined ? [] : believedHeaders(fs, join(dir, name)))
+  for (const { lastOffset, crc } of name === undefined ? [] : uncheckedHeaders(fs, join(dir, name)))
     if (lastOffset >= offset) return { lastOffset, crc }
   return undefined
 }
 
-function findFirst({ fs, dir, logNames }: PartitionPath): Mark | undefined {
+function findFirst({ fs, dir, logNames }: PartitionPath): BatchIdentity | undefined {
   for (const name of logNames)
-    for (const { lastOffset, crc } of believedHeaders(fs, join(dir, name)))
+    for (const { lastOffset, crc } of uncheckedHeaders(fs, join(dir, name)))
       return { lastOffset, crc }
   return undefined
 }
 
-function findLast({ fs, dir, logNames }: PartitionPath): Mark | undefined {
-  let last: Mark | undefined
+function findLast({ fs, dir, logNames }: PartitionPath): BatchIdentity | undefined {
+  let last: BatchIdentity | undefined
   for (const name of logNames.toReversed()) {
-    for (const { lastOffset, crc } of believedHeaders(fs, join(dir, name)))
+    for (const { lastOffset, crc } of uncheckedHeaders(fs, join(dir, name)))
       last = { lastOffset, crc }
     if (last !== undefined) break
   }

@@ -4,9 +4,9 @@
  */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { parsePartitionDir } from '../../storage/index.ts'
 import type { Omission, Reporting } from '../omission.ts'
-import { roomForFiles } from '../scan/held-files.ts'
+import { roomForPins } from '../scan/held-files.ts'
 import {
   type ListedPartition,
   LivePartition,
@@ -50,9 +50,9 @@ interface Topic {
  * topic leaves none out. If file descriptors run short, the partition that is being read has
  * priority. The owner must close this object.
  */
-export class HeldTopics {
+export class PinnedTopics {
   readonly #entries = new Map<PartitionPath, Entry>()
-  readonly #holding = new Set<Entry>()
+  readonly #pinned = new Set<Entry>()
 
   /**
    * @param logs the logs or single segments to read. Segments of one directory must share the same
@@ -70,8 +70,8 @@ export class HeldTopics {
       }
       // A directory with a suffix such as `-delete` or `-stray` does not belong to the live topic,
       // and forms a group of its own.
-      const isAside = parsePartitionFolder(partition.name)?.suffix !== undefined
-      const key = isAside ? partition.dir : partition.topic
+      const isRetired = parsePartitionDir(partition.name)?.suffix !== undefined
+      const key = isRetired ? partition.dir : partition.topic
       const topic = topics.get(key) ?? { entries: [], waiting: new Set() }
       const entry: Entry = { live: new LivePartition(partition), topic, named, state: 'new' }
       topics.set(key, topic)
@@ -81,8 +81,8 @@ export class HeldTopics {
     }
   }
 
-  static of(partitions: readonly PartitionPath[]): HeldTopics {
-    return new HeldTopics(partitions.map((partition) => ({ partition })))
+  static of(partitions: readonly PartitionPath[]): PinnedTopics {
+    return new PinnedTopics(partitions.map((partition) => ({ partition })))
   }
 
   /**
@@ -100,11 +100,11 @@ export class HeldTopics {
    */
   begin(partition: PartitionPath, needed: NeededFiles = WHOLE_LOG): ListedPartition {
     const live = this.liveOf(partition) ?? new LivePartition(partition)
-    const listed = live.untilStill((it) =>
-      this.hold(partition, it, it.fs.canHold ? needed(it) : []),
+    const listed = live.repeatUntilStable((it) =>
+      this.pin(partition, it, it.fs.canPin ? needed(it) : []),
     )
     requireFinished(listed)
-    this.holdRest(partition, needed)
+    this.pinRestOfTopic(partition, needed)
     return listed
   }
 
@@ -112,15 +112,15 @@ export class HeldTopics {
    * Pins files of a partition that is being read, and releases idle partitions if there is no room.
    * If one of the files has changed since the listing, the listing is marked as outdated.
    */
-  hold(partition: PartitionPath, listed: ListedPartition, names: readonly string[]): void {
+  pin(partition: PartitionPath, listed: ListedPartition, names: readonly string[]): void {
     const entry = this.#entries.get(partition)
     if (entry === undefined) return
-    if (!entry.live.hold(listed, names)) {
-      for (const other of this.#holding)
+    if (!entry.live.pin(listed, names)) {
+      for (const other of this.#pinned)
         if (other !== entry && other.state !== 'reading') this.#release(other)
-      entry.live.hold(listed, names)
+      entry.live.pin(listed, names)
     }
-    this.#holding.add(entry)
+    this.#pinned.add(entry)
     if (listed.fs.isOutdated) return
     entry.state = 'reading'
     entry.topic.waiting.delete(entry)
@@ -131,22 +131,22 @@ export class HeldTopics {
    * @param onPinned is called with each whole log that was pinned. If it throws, that partition is
    * listed again in its turn.
    */
-  holdRest(
+  pinRestOfTopic(
     partition: PartitionPath,
     needed: NeededFiles,
-    onHeld?: (listed: ListedPartition) => void,
+    onPinned?: (listed: ListedPartition) => void,
   ): void {
     const own = this.#entries.get(partition)
-    if (own?.live.listed.fs.canHold !== true) return
+    if (own?.live.listed.fs.canPin !== true) return
     for (const entry of own.topic.waiting) {
-      if (roomForFiles() <= 0) return
+      if (roomForPins() <= 0) return
       const { live, named } = entry
       const namesOf: NeededFiles = named ? ({ fs }) => fs.filesOf(named) : needed
       own.topic.waiting.delete(entry)
-      this.#holding.add(entry)
+      this.#pinned.add(entry)
       try {
-        live.untilStill((listed) => {
-          if (live.hold(listed, namesOf(listed)) && named === undefined) onHeld?.(listed)
+        live.repeatUntilStable((listed) => {
+          if (live.pin(listed, namesOf(listed)) && named === undefined) onPinned?.(listed)
         })
       } catch {
         // The error is ignored here. It recurs when that partition is read, after the records that
@@ -178,7 +178,7 @@ export class HeldTopics {
    * Whether a partition that a broker has deleted leaves the answer incomplete. That is so if the
    * answer has other records of its topic.
    */
-  isMissed(partition: PartitionPath): boolean {
+  isNeededInAnswer(partition: PartitionPath): boolean {
     const topic = this.#entries.get(partition)?.topic
     // A partition that cannot be listed is reported in its own turn.
     const isInAnswer = ({ state, live }: Entry): boolean =>
@@ -193,17 +193,18 @@ export class HeldTopics {
    */
   reportDeleted(partition: PartitionPath, error: unknown, { onNote, onOmission }: Reporting): void {
     if (!(error instanceof PartitionDeletedError)) throw error
-    if (this.isMissed(partition)) onOmission(deletedPartition(error.file ?? partition.shown))
+    if (this.isNeededInAnswer(partition))
+      onOmission(deletedPartitionOmission(error.file ?? partition.displayPath))
     else onNote(error.message)
   }
 
   close(): void {
-    for (const { live } of this.#holding) live.release()
-    this.#holding.clear()
+    for (const { live } of this.#pinned) live.release()
+    this.#pinned.clear()
   }
 
   #release(entry: Entry): void {
-    this.#holding.delete(entry)
+    this.#pinned.delete(entry)
     if (entry.state !== 'new') return entry.live.release()
     entry.live.renew()
     entry.topic.waiting.add(entry)
@@ -214,7 +215,7 @@ export class HeldTopics {
  * Creates the omission for a deleted partition for which {@link PinnedTopics.isNeededInAnswer} is
  * true.
  */
-export function deletedPartition(shown: string): Omission {
-  const text = `${shown} was deleted while it was read; its other records are left out`
+export function deletedPartitionOmission(displayPath: string): Omission {
+  const text = `${displayPath} was deleted while it was read; its other records are left out`
   return { cause: 'overtaken', text }
 }

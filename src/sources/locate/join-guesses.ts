@@ -13,13 +13,13 @@ import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
  * Words one note for each named directory whose segments are read as one log, although only their
  * file names suggest that they belong together.
  */
-export function folderGuessNotes(named: readonly ResolvedPath[]): string[] {
+export function dirGuessNotes(named: readonly ResolvedPath[]): string[] {
   return named.flatMap((found) => {
     if (found.kind !== 'partition' || found.partition >= 0) return []
-    const { fs, dir, origin, shown, logNames } = found
+    const { fs, dir, origin, displayPath, logNames } = found
     if (logNames.length < 2 || origin.isJoined) return []
     if (isConfirmedLog(fs, dir) || isRepairBackup(found)) return []
-    return `${logNames.length} files in ${shown} are taken for the segments of one partition, although the directory is not named like one`
+    return `${logNames.length} files in ${displayPath} are taken for the segments of one partition, although the directory is not named like one`
   })
 }
 
@@ -66,12 +66,12 @@ function partsOf(found: ResolvedPath): Part[] {
         ? [found.partition]
         : [found]
   return partitions.flatMap((partition) => {
-    const { dir, root, logNames } = partition
-    const { archive, looseFile } = partition.origin
+    const { dir, logDir, logNames } = partition
+    const { archive, standaloneFile } = partition.origin
     // The partitions of a log directory are complete replicas, and never parts of another log.
-    if (root !== undefined || (archive === undefined && found.kind !== 'file')) return []
+    if (logDir !== undefined || (archive === undefined && found.kind !== 'file')) return []
     const file = found.kind === 'file' ? found : undefined
-    const place = archive ?? resolve(looseFile?.shown ?? file?.path ?? dir)
+    const place = archive ?? resolve(standaloneFile?.displayPath ?? file?.path ?? dir)
     const base = offsetOfFileName(file?.name ?? logNames[0] ?? '')
     return base === undefined ? [] : { place, isArchive: archive !== undefined, partition, base }
   })

@@ -15,7 +15,7 @@ import {
   type FileSystem,
   ForwardingFileSystem,
   isConfirmedLog,
-  isOfWriter,
+  isWriterMadeLog,
   LOG_SUFFIX,
   logFileName,
   type LogOrigin,
@@ -57,10 +57,10 @@ export interface Arrangement {
 /**
  * Sorts the files of one directory by offset, and separates those that cannot be part of one log.
  */
-export function arrange(files: readonly SegmentFile[]): Arrangement {
+export function arrangeByOffset(files: readonly SegmentFile[]): Arrangement {
   const limitOf = limitsAmong(files)
   const all = files
-    .filter((file) => looseOf(file)?.hasOffset !== false)
+    .filter((file) => standaloneFileOf(file)?.hasOffset !== false)
     .map((file) => ({ file, from: file.segment, to: lowest(endOf(file), limitOf(file)) }))
     .sort((a, b) => Number(a.from - b.from) || Number(b.to - a.to))
   const runs: PlacedFile[][] = []
@@ -87,7 +87,7 @@ export function arrange(files: readonly SegmentFile[]): Arrangement {
 function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigint | undefined {
   const limits = new Map<SegmentFile, bigint | undefined>()
   for (const [partition, own] of Map.groupBy(files, ({ partition }) => partition)) {
-    if (own.length < 2 || !isOfWriter(partition)) continue
+    if (own.length < 2 || !isWriterMadeLog(partition)) continue
     const sorted = own.toSorted((a, b) => Number(a.segment - b.segment))
     for (const [at, file] of sorted.entries()) {
       const next = sorted[at + 1]?.segment
@@ -111,14 +111,14 @@ export function joinFiles(fs: FileSystem, files: readonly SegmentFile[]): Joined
   const notes: string[] = []
   for (const group of Map.groupBy(files, (file) => resolve(dirname(ownPathOf(file)))).values()) {
     if (group.length < 2) continue
-    const { placed, overlapping, unplaced } = arrange(withoutReplaced(fs, group))
+    const { placed, overlapping, unplaced } = arrangeByOffset(withoutReplaced(fs, group))
     if (overlapping.length > 0)
       notes.push(`${overlapText(overlapping)}, so each of them is taken as a log of its own`)
     const [first, ...others] = placed
     if (first === undefined || others.length + unplaced.length === 0) continue
     const log = new JoinedLog(fs, [first, ...others])
     for (const file of [...placed.map((each) => each.file), ...unplaced]) logs.set(file, log)
-    notes.push(...guessNotes(fs, log.shown, placed))
+    notes.push(...guessNotes(fs, log.displayPath, placed))
   }
   return { logs, notes }
 }
@@ -129,11 +129,11 @@ export function joinFiles(fs: FileSystem, files: readonly SegmentFile[]): Joined
  */
 function withoutReplaced(fs: FileSystem, files: readonly SegmentFile[]): readonly SegmentFile[] {
   const first = files.reduce((a, b) => (b.segment < a.segment ? b : a))
-  const view = files.some((file) => looseOf(file) !== undefined) ? fs : first.partition.fs
+  const view = files.some((file) => standaloneFileOf(file) !== undefined) ? fs : first.partition.fs
   return files.filter((file) => {
     if (file.partition.fs === fs) return true
-    const [own, shown] = [file.partition.fs, view].map((each) => each.stat(logPathOf(file)))
-    return own?.inode === shown?.inode && own?.size === shown?.size
+    const [own, visible] = [file.partition.fs, view].map((each) => each.stat(logPathOf(file)))
+    return own?.inode === visible?.inode && own?.size === visible?.size
   })
 }
 
@@ -147,7 +147,8 @@ export function overlapText(files: readonly SegmentFile[]): string {
  */
 export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedFile[]): string[] {
   const isConfirmed = ({ file }: PlacedFile): boolean =>
-    looseOf(file) === undefined || basename(ownPathOf(file)).startsWith(logFileName(file.segment))
+    standaloneFileOf(file) === undefined ||
+    basename(ownPathOf(file)).startsWith(logFileName(file.segment))
   if (placed.length < 2 || (isConfirmedLog(fs, dir) && placed.every(isConfirmed))) return []
   return [
     `${placed.length} files in ${dir} are taken for the segments of one partition, because their offsets do not overlap`,
@@ -160,7 +161,7 @@ export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedF
  */
 export class JoinedLog {
   /** The directory of the files, spelled as the user gave it. */
-  readonly shown: string
+  readonly displayPath: string
   readonly placed: readonly [PlacedFile, ...PlacedFile[]]
   readonly #fs: FileSystem
   readonly #indexes: ReadonlyMap<SegmentFile, number>
@@ -169,7 +170,7 @@ export class JoinedLog {
   constructor(fs: FileSystem, placed: JoinedLog['placed']) {
     this.#fs = fs
     this.placed = placed
-    this.shown = dirname(ownPathOf(placed[0].file))
+    this.displayPath = dirname(ownPathOf(placed[0].file))
     this.#indexes = new Map(placed.map(({ file }, at) => [file, at]))
   }
 
@@ -194,10 +195,10 @@ export class JoinedLog {
 
   /** A view of the partition that has only the named files. */
   get chosen(): PartitionPath {
-    const { fs, dir, shown, node, keptStartOffset } = this.whole
+    const { fs, dir, displayPath, node, keptStartOffset } = this.whole
     const view = new ChosenView(fs, dir, new Set(this.placed.map(({ from }) => from)))
     return logPlace({
-      ...partitionPath(view, dir, shown, node),
+      ...partitionPath(view, dir, displayPath, node),
       ...(keptStartOffset !== undefined && { keptStartOffset }),
       isChosen: true,
     })
@@ -209,7 +210,7 @@ export class JoinedLog {
    */
   gaps(): OffsetSpan[] {
     const { placed, whole } = this
-    const beside = (ifIntact(() => this.#fs.list(this.shown)) ?? [])
+    const beside = (ifIntact(() => this.#fs.list(this.displayPath)) ?? [])
       .filter((name) => name.includes(LOG_SUFFIX))
       .flatMap((name) => offsetOfFileName(name) ?? [])
       .sort((a, b) => Number(a - b))
@@ -229,19 +230,19 @@ export class JoinedLog {
   #findWhole(): PartitionPath {
     const fs = this.#fs
     const files = this.placed.map(({ file }) => file)
-    const ordinary = files.filter((file) => looseOf(file) === undefined)
+    const ordinary = files.filter((file) => standaloneFileOf(file) === undefined)
     const { partition } = ordinary[0] ?? this.placed[0].file
     const mounts = mountsOf(fs)
     if (ordinary.length === files.length || mounts === undefined) {
-      return isOfWriter(partition) ? partition : logPlace({ ...partition, isChosen: true })
+      return isWriterMadeLog(partition) ? partition : logPlace({ ...partition, isChosen: true })
     }
     const bases = new Set(files.map(({ segment }) => segment))
     const unnamed = segmentBases(fs, partition.dir)
       .filter((segment) => !bases.has(segment))
       .map((segment) => ({ partition, segment }))
-    const fitting = unnamed.length === 0 ? [] : arrange([...files, ...unnamed]).placed
+    const fitting = unnamed.length === 0 ? [] : arrangeByOffset([...files, ...unnamed]).placed
     const all = new Set([...files, ...fitting.map(({ file }) => file)])
-    const dir = mounts.joinLogs(this.shown, [...all].map(logPathOf))
+    const dir = mounts.joinLogs(this.displayPath, [...all].map(logPathOf))
     return logPlace({ ...partitionPath(fs, resolve(dir), dir), isChosen: true })
   }
 }
@@ -251,15 +252,15 @@ export class JoinedLog {
  * virtual directory.
  */
 export function logPathOf({ partition, segment }: SegmentFile): string {
-  return join(partition.shown, logFileName(segment))
+  return join(partition.displayPath, logFileName(segment))
 }
 
 function ownPathOf(file: SegmentFile): string {
-  return looseOf(file)?.shown ?? logPathOf(file)
+  return standaloneFileOf(file)?.displayPath ?? logPathOf(file)
 }
 
-function looseOf({ partition }: SegmentFile): LogOrigin['looseFile'] {
-  return partition.origin.looseFile
+function standaloneFileOf({ partition }: SegmentFile): LogOrigin['standaloneFile'] {
+  return partition.origin.standaloneFile
 }
 
 /**
@@ -290,7 +291,7 @@ class ChosenView extends ForwardingFileSystem {
     if (resolve(dir) !== this.#dir) return names
     const listed = new Set(names)
     const gone = [...this.#bases].map((base) => logFileName(base)).find((name) => !listed.has(name))
-    if (gone !== undefined) throw new PartitionDeletedError({ shown: join(dir, gone) })
+    if (gone !== undefined) throw new PartitionDeletedError({ displayPath: join(dir, gone) })
     return names.filter((name) => {
       const base = offsetOfFileName(name)
       return base === undefined || this.#bases.has(base)

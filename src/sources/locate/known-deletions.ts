@@ -9,7 +9,7 @@ import { knownEpochs } from '../../storage/index.ts'
 import type { IsrMembership } from './isr.ts'
 import type { NodePaths } from './nodes.ts'
 import type { ReplicaExtent } from './replica-extent.ts'
-import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from './resolve-path.ts'
 
 /**
  * Whether the cluster's newest metadata proves that a topic was deleted. The mere absence of the
@@ -87,6 +87,6 @@ function requestedStart({ firstBase, logStartOffset }: ReplicaLog): bigint {
 function recordedStart({ path, logStartOffset }: ReplicaLog): bigint {
   if (logStartOffset === 0n) return 0n
   const [first] = knownEpochs(path.fs, path.dir)
-  const start = highest(0n, rootStateOf(path)?.logStartOffset, first?.startOffset)
+  const start = highest(0n, logDirStateOf(path)?.logStartOffset, first?.startOffset)
   return lowest(start, logStartOffset)
 }

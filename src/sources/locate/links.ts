@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { dataRootOf, type FileSystem } from '../../storage/index.ts'
+import { logDirOf, type FileSystem } from '../../storage/index.ts'
 
 /**
  * Throws InvalidArgumentError if a partition directory in a log directory is a symbolic link that
@@ -11,18 +11,18 @@ import { dataRootOf, type FileSystem } from '../../storage/index.ts'
  * @param partitionDir the directory's absolute path `dir`, and its `displayPath` as the user gave
  * it
  */
-export function refuseLinkOutOfRoot(
+export function refuseLinkOutOfLogDir(
   fs: FileSystem,
-  folder: { readonly dir: string; readonly shown: string },
+  partitionDir: { readonly dir: string; readonly displayPath: string },
 ): void {
-  const { dir, shown } = folder
+  const { dir, displayPath } = partitionDir
   if (fs.stat(dir)?.isSymbolicLink !== true) return
-  const root = dataRootOf(fs, dir)
-  if (root === undefined) return
+  const logDir = logDirOf(fs, dir)
+  if (logDir === undefined) return
   const target = realpathSync(dir)
-  if (dirname(target) === realpathSync(root)) return
+  if (dirname(target) === realpathSync(logDir)) return
   throw new InvalidArgumentError(
-    `${shown} is a symbolic link out of the log directory ${root}, to ${target}`,
-    { file: shown, hint: 'give --follow-links to write through the link' },
+    `${displayPath} is a symbolic link out of the log directory ${logDir}, to ${target}`,
+    { file: displayPath, hint: 'give --follow-links to write through the link' },
   )
 }

@@ -10,8 +10,8 @@ import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import {
   logDirectoryAt,
-  mayBeOfOneNode,
-  partitionFoldersIn,
+  mayBelongToSameNode,
+  partitionDirsIn,
 } from '../../internal-topics/placement/directories.ts'
 import {
   type FileSystem,
@@ -24,11 +24,11 @@ import {
   SegmentsChanged,
   topicIdIn,
 } from '../../storage/index.ts'
-import { resultOf } from '../operation.ts'
+import { walkToEndSync } from '../operation.ts'
 import { PartitionListing, unlisted } from '../scan/partition-listing.ts'
-import { offsetsOf } from './log-start.ts'
+import { storedOffsetsOfPartition } from './log-start.ts'
 import {
-  type DataRootPath,
+  type LogDirPath,
   logBytesOf,
   type PartitionPath,
   partitionPath,
@@ -53,8 +53,8 @@ export interface ListedPartition extends PartitionPath {
 export class PartitionDeletedError extends NotAPartitionError {
   override readonly name = 'NotAPartitionError'
 
-  constructor({ shown }: Pick<PartitionPath, 'shown'>) {
-    super(`${shown} was deleted while it was read`, { file: shown })
+  constructor({ displayPath }: Pick<PartitionPath, 'displayPath'>) {
+    super(`${displayPath} was deleted while it was read`, { file: displayPath })
   }
 }
 
@@ -110,11 +110,11 @@ export class LivePartition {
    * this time. If `partition.metadata` is pinned, the old id is still read, and nothing is thrown.
    */
   requireSameTopic(): void {
-    const { fs, dir, shown, topic, topicId } = this.#path
+    const { fs, dir, displayPath, topic, topicId } = this.#path
     const files = this.#listed?.fs.unwatched ?? unlisted(fs)
     if (topicId === undefined || (topicIdIn(files, dir) ?? topicId) === topicId) return
     throw new TopicReplacedError(`the topic ${topic} was deleted and created again meanwhile`, {
-      file: shown,
+      file: displayPath,
       hint: 'run the command again to read the new topic',
     })
   }
@@ -124,10 +124,10 @@ export class LivePartition {
    * {@link release} or {@link renew}.
    * @returns false if there are not enough file descriptors for all of them
    */
-  hold(listed: ListedPartition, names: readonly string[]): boolean {
-    const offsets = offsetsOf(listed)
-    const hasRoom = listed.fs.hold(this, names)
-    if (listed.fs.canHold && !listed.fs.isOutdated) listed.fs.heldOffsets = offsets
+  pin(listed: ListedPartition, names: readonly string[]): boolean {
+    const offsets = storedOffsetsOfPartition(listed)
+    const hasRoom = listed.fs.pin(this, names)
+    if (listed.fs.canPin && !listed.fs.isOutdated) listed.fs.pinnedOffsets = offsets
     return hasRoom
   }
 
@@ -139,7 +139,7 @@ export class LivePartition {
    * Repeats `work` until the listing is still valid after it, and returns that listing. Throws the
    * errors of {@link listed}.
    */
-  untilStill(work: (listed: ListedPartition) => unknown): ListedPartition {
+  repeatUntilStable(work: (listed: ListedPartition) => unknown): ListedPartition {
     for (;;) {
       const { listed } = this
       try {
@@ -173,10 +173,10 @@ export class LivePartition {
    * lists the directory again.
    */
   renew(): void {
-    const { node, root } = this.#path
+    const { node, logDir } = this.#path
     this.release()
     this.#listed = undefined
-    if (root !== undefined) node?.currentViewOf(root)
+    if (logDir !== undefined) node?.currentViewOf(logDir)
   }
 
   /**
@@ -199,11 +199,14 @@ export class LivePartition {
       return false
     }
     if (this.#attempts++ === MAX_ATTEMPTS) {
-      const { shown } = this.#path
-      throw new StorageIoError(`the segments of ${shown} change faster than they can be read`, {
-        file: shown,
-        hint: 'try again, or read a copy',
-      })
+      const { displayPath } = this.#path
+      throw new StorageIoError(
+        `the segments of ${displayPath} change faster than they can be read`,
+        {
+          file: displayPath,
+          hint: 'try again, or read a copy',
+        },
+      )
     }
     this.#fault = fault
     fs.outdate()
@@ -223,18 +226,21 @@ export class LivePartition {
 }
 
 /** Throws PartitionDeletedError if a segment that was named is gone. */
-export function requireSegment({ fs, shown }: ListedPartition, segment: bigint | undefined): void {
+export function requireSegment(
+  { fs, displayPath }: ListedPartition,
+  segment: bigint | undefined,
+): void {
   if (segment === undefined || fs.logNames.includes(logFileName(segment))) return
   if (!fs.logNames.map(offsetOfFileName).includes(segment))
-    throw new PartitionDeletedError({ shown: join(shown, logFileName(segment)) })
+    throw new PartitionDeletedError({ displayPath: join(displayPath, logFileName(segment)) })
 }
 
 /**
  * Throws NotAPartitionError if an import or a copy into the partition is unfinished. Such a command may have begun since the paths
  * were resolved, so a reader asks again when it comes to the partition.
  */
-export function requireFinished({ fs, dir, shown }: ListedPartition): void {
-  refuseUnfinished(fs.current, shown, dir)
+export function requireFinished({ fs, dir, displayPath }: ListedPartition): void {
+  refuseUnfinished(fs.current, displayPath, dir)
 }
 
 /** Describes the damage that a result reports. Returns undefined if it reports none. */
@@ -288,7 +294,7 @@ export function onListing<T>(
     yield 0
     return work(listed)
   }
-  return resultOf(walkOnListing(partition, walk, faultOf))
+  return walkToEndSync(walkOnListing(partition, walk, faultOf))
 }
 
 /** {@link walkOnListing} for an asynchronous function. */
@@ -336,12 +342,12 @@ export function untilNoneMoves(
   fs: FileSystem,
   resolveAll: () => readonly ResolvedPath[],
 ): readonly ResolvedPath[] {
-  const hasChanged = ({ dir, node }: DataRootPath): boolean =>
-    String(ifIntact(() => partitionFoldersIn(fs, dir))) !== String(node.foldersIn(dir))
+  const hasChanged = ({ dir, node }: LogDirPath): boolean =>
+    String(ifIntact(() => partitionDirsIn(fs, dir))) !== String(node.partitionDirNamesIn(dir))
   for (let attempt = 1; ; attempt++) {
     const all = resolveAll()
-    const roots = all.filter((found) => found.kind === 'data-root')
-    if (roots.length < 2 || attempt === MAX_ATTEMPTS || !roots.some(hasChanged)) return all
+    const logDirs = all.filter((found) => found.kind === 'data-root')
+    if (logDirs.length < 2 || attempt === MAX_ATTEMPTS || !logDirs.some(hasChanged)) return all
   }
 }
 
@@ -374,16 +380,16 @@ function isCreatedAgain(listed: ListedPartition): boolean {
  * the partition's name.
  */
 function listedElsewhere(partition: PartitionPath): ListedPartition | undefined {
-  const { name, root, node, namedPaths, topicId } = partition
-  if (root === undefined) return undefined
+  const { name, logDir, node, namedPaths, topicId } = partition
+  if (logDir === undefined) return undefined
   const fs = unlisted(partition.fs)
-  const own = logDirectoryAt(fs, root)
-  for (const shown of [...namedPaths, ...(node?.nearbyDirectories ?? [])]) {
-    const dir = resolve(shown, name)
+  const own = logDirectoryAt(fs, logDir)
+  for (const displayPath of [...namedPaths, ...(node?.nearbyDirectories ?? [])]) {
+    const dir = resolve(displayPath, name)
     if (dir === partition.dir || !isFolder(fs, dir)) continue
-    const other = logDirectoryAt(fs, resolve(shown))
+    const other = logDirectoryAt(fs, resolve(displayPath))
     if (!areDisksOfOneNode(own, other)) continue
-    const moved = partitionPath(fs, dir, join(shown, name), undefined, { namedPaths })
+    const moved = partitionPath(fs, dir, join(displayPath, name), undefined, { namedPaths })
     return listedAt({ ...moved, topicId })
   }
   return undefined
@@ -393,7 +399,7 @@ function listedElsewhere(partition: PartitionPath): ListedPartition | undefined 
  * Whether two log directories are different disks of one node, and not copies of the same disk. A
  * copy has the same directory id as its original. Kafka wrote no such id before 3.7.
  */
-function areDisksOfOneNode(...[a, b]: Parameters<typeof mayBeOfOneNode>): boolean {
-  if (a.meta === undefined || b.meta === undefined || !mayBeOfOneNode(a, b)) return false
+function areDisksOfOneNode(...[a, b]: Parameters<typeof mayBelongToSameNode>): boolean {
+  if (a.meta === undefined || b.meta === undefined || !mayBelongToSameNode(a, b)) return false
   return a.meta.directoryId === undefined || a.meta.directoryId !== b.meta.directoryId
 }

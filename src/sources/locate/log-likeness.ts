@@ -15,13 +15,19 @@ import { isArchive } from '../objects/archive-magic.ts'
 import { bytesOf } from '../objects/bytes.ts'
 import { ReadOnlyFile } from '../objects/read-only-mount.ts'
 import { countIntactBatches, findFirstBatchSize } from '../scan/first-batches.ts'
-import { isText, OTHER_ARCHIVE, packerOf, splitName, walkFromAnyOffset } from './file-kind.ts'
+import {
+  looksLikeText,
+  OTHER_ARCHIVE,
+  packerOf,
+  splitKafkaFileName,
+  walkFromAnyOffset,
+} from './file-kind.ts'
 
 /**
  * The way in which a file may contain records. An `archive` is a tar or zip file in which a segment
  * was found.
  */
-export type Likeness =
+export type LogLikeness =
   /**
    * A segment, possibly gzipped. `head` is its first bytes and `size` is its length in bytes, both
    * after decompression.
@@ -69,7 +75,7 @@ export function findLikeness(
   fs: FileSystem,
   path: string,
   { name, isInPartition }: { readonly name: string; readonly isInPartition: boolean },
-): Likeness | undefined {
+): LogLikeness | undefined {
   return closeAfter(fs.open(path, 'read'), (file) => {
     const stored = bytesAt(file, 0, HEAD_BYTES)
     const head = decompressed(stored)
@@ -77,14 +83,14 @@ export function findLikeness(
     // A broker's compressed server.log looks like a compressed segment, but is neither in a
     // partition directory nor named by a number.
     const mayBeSegment =
-      splitName(name).suffix === '.log' && (isInPartition || /^\d+[. ]/.test(name))
+      splitKafkaFileName(name).suffix === '.log' && (isInPartition || /^\d+[. ]/.test(name))
     if (
       OTHER_ARCHIVE.test(name) ||
       (packer !== undefined && (mayBeSegment || isNamedLikeSegment(name)))
     )
       return { kind: 'packed', packer }
     if (isArchive(head)) return likenessOfArchive(file, head)
-    const mayBeDamaged = isInPartition && (splitName(name).suffix ?? '.log') === '.log'
+    const mayBeDamaged = isInPartition && (splitKafkaFileName(name).suffix ?? '.log') === '.log'
     const found = mayBeDamaged
       ? findFirstOffset((length) => decompressed(bytesAt(file, 0, length)))
       : undefined
@@ -110,7 +116,7 @@ export function findLikeness(
  */
 export function findFirstOffset(peek: (length: number) => Buffer): bigint | undefined {
   const head = peek(HEAD_BYTES)
-  if (isText(head) || isArchive(head)) return undefined
+  if (looksLikeText(head) || isArchive(head)) return undefined
   if (findFirstBatchSize(head) !== undefined && head[MAGIC_POSITION] === MAGIC_VALUE_V2)
     return head.readBigInt64BE()
   const bytes = peek(SEARCHED_BYTES)
@@ -128,7 +134,7 @@ export function findFirstOffset(peek: (length: number) => Buffer): bigint | unde
 
 /** Whether a name shows a segment, which may be renamed or packed. */
 export function isNamedLikeSegment(name: string): boolean {
-  return /^\d{20}/.test(name) && splitName(name).suffix === '.log'
+  return /^\d{20}/.test(name) && splitKafkaFileName(name).suffix === '.log'
 }
 
 /**
@@ -150,18 +156,18 @@ export function findLastBase(fs: FileSystem, path: string): bigint | undefined {
 }
 
 function isSegment(name: string, head: Buffer): boolean {
-  const { suffix } = splitName(name)
+  const { suffix } = splitKafkaFileName(name)
   if ((suffix ?? '.log') !== '.log') return false
   const size = findFirstBatchSize(head)
   // A text export of a segment may be named after the segment, so text does not count.
-  if (size === undefined) return isNamedLikeSegment(name) && head.length > 0 && !isText(head)
+  if (size === undefined) return isNamedLikeSegment(name) && head.length > 0 && !looksLikeText(head)
   if (suffix === '.log') return true
   return size > head.length
     ? head[MAGIC_POSITION] === MAGIC_VALUE_V2
     : countIntactBatches(head.subarray(0, size)) > 0
 }
 
-function likenessOfArchive(file: OpenFile, head: Buffer): Likeness | undefined {
+function likenessOfArchive(file: OpenFile, head: Buffer): LogLikeness | undefined {
   const isZip = head.subarray(0, ZIP_ENTRY.length).equals(ZIP_ENTRY)
   const holdsSegment = isZip ? zipHoldsSegment : tarHoldsSegment
   if (holdsSegment(head)) return { kind: 'archive' }

@@ -4,7 +4,7 @@
  */
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
-  dataRootOf,
+  logDirOf,
   type FileSystem,
   hasWriterFiles,
   type LogOrigin,
@@ -49,7 +49,7 @@ export interface PartitionDir {
  *               local log, a single renamed file, or a copy without the writer's other files.
  *   collected   Somebody has picked the files, so a gap is probably a file that was left out.
  */
-export type Completeness = 'whole' | 'uncertain' | 'collected'
+export type LogCompleteness = 'whole' | 'uncertain' | 'collected'
 
 /** A partition directory with the facts that reading it depends on. {@link logPlace} finds them. */
 export interface LogPlace extends PartitionDir {
@@ -58,7 +58,7 @@ export interface LogPlace extends PartitionDir {
    * Determines the completeness. It is a function because it may have to look at the disk, and most
    * reads do not need it.
    */
-  readonly completeness: () => Completeness
+  readonly completeness: () => LogCompleteness
 }
 
 /**
@@ -66,16 +66,16 @@ export interface LogPlace extends PartitionDir {
  * @param known overrides the completeness that the files suggest. A repair passes `whole` for the
  * log that it changes.
  */
-export function logPlace<T extends PartitionDir>(log: T, known?: Completeness): T & LogPlace {
+export function logPlace<T extends PartitionDir>(log: T, known?: LogCompleteness): T & LogPlace {
   const origin = originOf(log.fs, log.dir)
   return { ...log, origin, completeness: () => known ?? completenessOf(log, origin) }
 }
 
-function completenessOf(log: PartitionDir, origin: LogOrigin): Completeness {
+function completenessOf(log: PartitionDir, origin: LogOrigin): LogCompleteness {
   const { fs, dir } = log
   if (log.isChosen === true || origin.isJoined) return 'collected'
-  if (origin.looseFile !== undefined || isRepairBackup(log)) return 'uncertain'
-  if (log.node !== undefined || dataRootOf(fs, dir) !== undefined) return 'whole'
+  if (origin.standaloneFile !== undefined || isRepairBackup(log)) return 'uncertain'
+  if (log.node !== undefined || logDirOf(fs, dir) !== undefined) return 'whole'
   if (origin.remotePart === undefined) return hasWriterFiles(fs, dir) ? 'whole' : 'uncertain'
   // A bucket without its local log is presented with one empty segment in place of the local
   // segments.

@@ -13,9 +13,9 @@ import {
   segmentBases,
   storedOffsetsOf,
 } from '../../storage/index.ts'
-import { PartitionListing, type StoredOffsets, unlisted } from '../scan/partition-listing.ts'
+import { PartitionListing, type CheckpointedOffsets, unlisted } from '../scan/partition-listing.ts'
 import type { PartitionDir } from './log-place.ts'
-import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from './resolve-path.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { isRepairBackup } from './repair-backup.ts'
 
@@ -27,32 +27,36 @@ import { isRepairBackup } from './repair-backup.ts'
  */
 export function storedStartOf(
   partition: PartitionPath,
-  root = rootStateOf(partition),
+  logDirState = logDirStateOf(partition),
 ): bigint | undefined {
-  const held = heldOffsetsOf(partition)
-  return (held ?? storedOffsetsOf(unlisted(partition.fs), partition.dir, root)).logStartOffset
+  const pinned = pinnedOffsetsOf(partition)
+  return (pinned ?? storedOffsetsOf(unlisted(partition.fs), partition.dir, logDirState))
+    .logStartOffset
 }
 
 /**
  * Returns the stored log start offset and high watermark. If the partition's files are pinned (kept
  * open for a read), the values are those from the moment of pinning.
  */
-export function offsetsOf(partition: PartitionPath, checkpoints?: 'last-read'): StoredOffsets {
-  const held = heldOffsetsOf(partition)
-  if (held !== undefined) return held
-  const root = rootStateOf(partition, checkpoints)
+export function storedOffsetsOfPartition(
+  partition: PartitionPath,
+  checkpoints?: 'last-read',
+): CheckpointedOffsets {
+  const pinned = pinnedOffsetsOf(partition)
+  if (pinned !== undefined) return pinned
+  const logDirState = logDirStateOf(partition, checkpoints)
   return {
-    logStartOffset: storedStartOf(partition, root),
+    logStartOffset: storedStartOf(partition, logDirState),
     // A getter, because most readers do not need the high watermark, and should not depend on its
     // checkpoint file.
     get highWatermark() {
-      return root?.highWatermark
+      return logDirState?.highWatermark
     },
   }
 }
 
-function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
-  return fs instanceof PartitionListing ? fs.heldOffsets : undefined
+function pinnedOffsetsOf({ fs }: PartitionPath): CheckpointedOffsets | undefined {
+  return fs instanceof PartitionListing ? fs.pinnedOffsets : undefined
 }
 
 /**
@@ -64,10 +68,10 @@ function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
  * because most partitions are Kafka's and never had one.
  */
 export function lostStartNote(
-  log: PartitionDir & { readonly shown?: string },
+  log: PartitionDir & { readonly displayPath?: string },
   isExpected = false,
 ): string | undefined {
-  const { fs, dir, node, shown = dir } = log
+  const { fs, dir, node, displayPath = dir } = log
   return bestEffort(() => {
     const isThere = fs.exists(join(dir, OWN_CHECKPOINT_NAME))
     if (!isThere && (!isExpected || node !== undefined)) return undefined
@@ -79,6 +83,6 @@ export function lostStartNote(
     let why = isThere ? 'is damaged' : 'is missing'
     if (stored !== undefined)
       why = node ? 'does not count in a log directory' : 'does not match the log'
-    return `${shown} seems to have lost its log start ${lost}, because its ${OWN_CHECKPOINT_NAME} ${why}; it begins at offset ${start}, so deleted records may be read again`
+    return `${displayPath} seems to have lost its log start ${lost}, because its ${OWN_CHECKPOINT_NAME} ${why}; it begins at offset ${start}, so deleted records may be read again`
   })
 }

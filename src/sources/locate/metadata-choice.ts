@@ -2,8 +2,8 @@ import { dirname } from 'node:path'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { METADATA_TOPIC, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { NewerMetadataError } from '../../internal-topics/metadata/newer-records.ts'
-import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
-import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { readMergedCopies } from '../../internal-topics/metadata/pieced-log.ts'
+import { readMetadataLeniently } from '../../internal-topics/metadata/read-metadata-image.ts'
 import type { ChosenMetadata } from '../../internal-topics/placement/cluster-layout.ts'
 import { bestEffort, isFailedRead } from '../../base/machine-failure.ts'
 import { unlessRolledBack } from '../../internal-topics/placement/zookeeper.ts'
@@ -11,7 +11,7 @@ import { topicIdIn } from '../../storage/index.ts'
 import { MetadataCopy, newestFirst } from './metadata-copy.ts'
 import { findConflict, findDivergence } from './metadata-history.ts'
 import { ranked } from './replicas.ts'
-import type { DataRootPath, PartitionPath } from './resolve-path.ts'
+import type { LogDirPath, PartitionPath } from './resolve-path.ts'
 
 /**
  * Chooses which copy of a cluster's metadata log a command uses, when the log directories of
@@ -32,15 +32,15 @@ export class MetadataChoice {
    * has.
    */
   readonly log: MetadataLog | undefined
-  readonly #roots: readonly DataRootPath[]
+  readonly #logDirs: readonly LogDirPath[]
   #topicIds: ReadonlySet<string> | undefined
 
   /**
    * @param paths the directories of the copies of the metadata log
    * @param logDirs the available log directories of the cluster
    */
-  constructor(paths: readonly PartitionPath[], roots: readonly DataRootPath[]) {
-    this.#roots = roots
+  constructor(paths: readonly PartitionPath[], logDirs: readonly LogDirPath[]) {
+    this.#logDirs = logDirs
     const byEnd = withLostEnds(newestFirst(paths.map((path) => new MetadataCopy(path))))
     const conflictsWith = (best: MetadataCopy): Map<MetadataCopy, string> => {
       const conflicts = new Map<MetadataCopy, string>()
@@ -57,15 +57,15 @@ export class MetadataChoice {
     // A controller that came back with an empty disk soon has the highest epoch. Its copy loses to
     // a conflicting one that has the topics which are on the disks.
     const isWiped =
-      rivals.size > 0 && newest?.contents.log !== undefined && !this.knowsDisks(newest)
-    const rival = isWiped ? [...rivals.keys()].find((copy) => this.knowsDisks(copy)) : undefined
+      rivals.size > 0 && newest?.contents.log !== undefined && !this.hasTopicOnDisk(newest)
+    const rival = isWiped ? [...rivals.keys()].find((copy) => this.hasTopicOnDisk(copy)) : undefined
     const best = rival ?? newest
     this.conflicts = rival === undefined ? rivals : conflictsWith(rival)
     this.copies = ranked(byEnd, [
       (copy) => Number(copy === best),
       (copy) => Number(!this.conflicts.has(copy)),
     ])
-    this.log = best?.contents.error === undefined ? best?.contents.log : this.#pieced(best)
+    this.log = best?.contents.error === undefined ? best?.contents.log : this.#reconstruct(best)
   }
 
   /** Whether any partition directory has this topic id. */
@@ -77,7 +77,7 @@ export class MetadataChoice {
    * Whether a copy has the topic of at least one partition directory. If no directory has a topic
    * id, any topic in the copy is enough.
    */
-  knowsDisks({ contents }: MetadataCopy): boolean {
+  hasTopicOnDisk({ contents }: MetadataCopy): boolean {
     const ids = this.#idsOnDisk()
     return [...(contents.log?.state.topics.keys() ?? [])].some(
       (id) => ids.size === 0 || ids.has(id),
@@ -90,7 +90,7 @@ export class MetadataChoice {
    */
   #idsOnDisk(): ReadonlySet<string> {
     this.#topicIds ??= new Set(
-      this.#roots
+      this.#logDirs
         .flatMap(({ partitions }) => partitions.filter(({ topic }) => topic !== METADATA_TOPIC))
         .flatMap(({ fs, dir }) => bestEffort(() => topicIdIn(fs, dir)) ?? []),
     )
@@ -113,18 +113,18 @@ export class MetadataChoice {
       file,
       position,
       offset,
-      hint: `name a node with an intact copy too; to use the older metadata of ${older.path.shown}, which ends at offset ${older.endOffset} instead of ${best.endOffset}, move ${best.path.shown} away`,
+      hint: `name a node with an intact copy too; to use the older metadata of ${older.path.displayPath}, which ends at offset ${older.endOffset} instead of ${best.endOffset}, move ${best.path.displayPath} away`,
     })
   }
 
   get notes(): readonly string[] {
     const [best] = this.copies
     if (best === undefined) return []
-    const { shown } = best.path
+    const { displayPath } = best.path
     const notes = Array.from(
       this.conflicts,
       ([{ path }, why]) =>
-        `the metadata of ${shown} is taken, and ${path.shown} has another history: ${why}`,
+        `the metadata of ${displayPath} is taken, and ${path.displayPath} has another history: ${why}`,
     )
     const { error } = best.contents
     if (error === undefined) return notes
@@ -132,7 +132,10 @@ export class MetadataChoice {
       this.log === undefined ? 'no older copy is taken' : 'other files hold the same records'
     const isDamaged = !(error instanceof NewerMetadataError || isFailedRead(error))
     const state = isDamaged ? 'is damaged' : 'cannot be read'
-    return [...notes, `the newest metadata, in ${shown}, ${state} (${error.message}); ${outcome}`]
+    return [
+      ...notes,
+      `the newest metadata, in ${displayPath}, ${state} (${error.message}); ${outcome}`,
+    ]
   }
 
   /** Returns the chosen metadata with the notes on the choice, or undefined if there is no copy. */
@@ -141,8 +144,8 @@ export class MetadataChoice {
     if (best === undefined) return undefined
     const { fs } = best.path
     const dir = dirname(best.path.dir)
-    const roots = this.#roots.map((root) => root.dir)
-    const metadata = unlessRolledBack(readReadableMetadata(dir, fs, this.log), fs, roots)
+    const logDirs = this.#logDirs.map((logDir) => logDir.dir)
+    const metadata = unlessRolledBack(readMetadataLeniently(dir, fs, this.log), fs, logDirs)
     return { dir, metadata, notes: this.notes }
   }
 
@@ -150,7 +153,7 @@ export class MetadataChoice {
    * Reconstructs the contents of a damaged copy from the newest intact snapshot and the intact
    * batches of all copies that agree with it. Returns undefined if those do not reach its end.
    */
-  #pieced(best: MetadataCopy): MetadataLog | undefined {
+  #reconstruct(best: MetadataCopy): MetadataLog | undefined {
     const related = this.copies.filter((copy) => !this.conflicts.has(copy))
     // Snapshots contain only committed records. The log of an older epoch, however, may end in
     // uncommitted records just where the best copy is damaged, so it is used only if its last batch
@@ -170,7 +173,7 @@ export class MetadataChoice {
     )
     // Any combination of files is good enough if its records reach the end of the best copy.
     for (const snapshot of [...snapshots, undefined]) {
-      const log = bestEffort(() => readPiecedLog(fs, [dir, ...dirs], snapshot, best.endOffset))
+      const log = bestEffort(() => readMergedCopies(fs, [dir, ...dirs], snapshot, best.endOffset))
       if (log !== undefined)
         return log.endOffset > 0n && log.endOffset >= best.endOffset ? log : undefined
     }
@@ -184,8 +187,8 @@ export class MetadataChoice {
  * is returned unchanged.
  */
 function withLostEnds(copies: readonly MetadataCopy[]): readonly MetadataCopy[] {
-  const former = newestFirst(copies.map((copy) => copy.withLostEnd()))
-  return former[0]?.path === copies[0]?.path ? copies : former
+  const beforeLoss = newestFirst(copies.map((copy) => copy.withLostEnd()))
+  return beforeLoss[0]?.path === copies[0]?.path ? copies : beforeLoss
 }
 
 /**

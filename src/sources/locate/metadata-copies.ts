@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { isDataRoot, topicIdIn } from '../../storage/index.ts'
+import { isLogDir, topicIdIn } from '../../storage/index.ts'
 import { VolumeError } from './below.ts'
 import type { MetadataChoice } from './metadata-choice.ts'
-import { needDataRoot } from './nodes.ts'
+import { requireResolvedLogDir } from './nodes.ts'
 import { type PartitionPath, resolvePath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { survey } from './survey.ts'
@@ -22,7 +22,7 @@ import { survey } from './survey.ts'
 export function withCopiesBelow(source: Source): Source {
   const { fs } = source
   const isBare = (dir: string): boolean =>
-    !isDataRoot(fs, dir) && fs.exists(join(dir, METADATA_FOLDER))
+    !isLogDir(fs, dir) && fs.exists(join(dir, METADATA_DIR_NAME))
   const paths = source.paths.flatMap((path) => {
     try {
       resolvePath(path, fs)
@@ -39,18 +39,19 @@ export function withCopiesBelow(source: Source): Source {
  * Returns the directories of the metadata logs that a source names. Throws InvalidArgumentError for
  * a path that is neither such a copy nor a log directory.
  */
-export function copiesIn(source: Source): readonly PartitionPath[] {
+export function metadataCopiesIn(source: Source): readonly PartitionPath[] {
   const { fs, named } = source
-  const isCopy = ({ name, dir, root }: PartitionPath): boolean =>
-    name === METADATA_FOLDER || (root === undefined && topicIdIn(fs, dir) === METADATA_TOPIC_ID)
-  for (const found of named) if (found.kind !== 'partition' || !isCopy(found)) needDataRoot(found)
+  const isCopy = ({ name, dir, logDir }: PartitionPath): boolean =>
+    name === METADATA_DIR_NAME || (logDir === undefined && topicIdIn(fs, dir) === METADATA_TOPIC_ID)
+  for (const found of named)
+    if (found.kind !== 'partition' || !isCopy(found)) requireResolvedLogDir(found)
   survey(source, 'metadata')
   let copies = named.flatMap(partitionsAt).filter(isCopy)
   // `source.node()` checks that complete log directories belong to one node. That node's metadata
   // log may be in a nearby log directory that was not named.
   if (
     source.cluster === undefined &&
-    named.every((found) => found.kind === 'data-root' && isDataRoot(fs, found.dir))
+    named.every((found) => found.kind === 'data-root' && isLogDir(fs, found.dir))
   ) {
     const { metadataDir } = source.node().node
     if (copies.length === 0 && metadataDir !== undefined)
@@ -65,11 +66,11 @@ export function copiesIn(source: Source): readonly PartitionPath[] {
  */
 export function clusterIdOf({ copies }: MetadataChoice, hint: string): string | undefined {
   const [first, ...others] = copies.filter(({ meta }) => meta?.clusterId !== undefined)
-  const stranger = others.find(({ meta }) => meta?.clusterId !== first?.meta?.clusterId)
-  if (stranger !== undefined) {
+  const foreignCopy = others.find(({ meta }) => meta?.clusterId !== first?.meta?.clusterId)
+  if (foreignCopy !== undefined) {
     throw new InvalidArgumentError(
-      `${first?.path.shown} and ${stranger.path.shown} are not of one cluster`,
-      { file: stranger.path.shown, hint },
+      `${first?.path.displayPath} and ${foreignCopy.path.displayPath} are not of one cluster`,
+      { file: foreignCopy.path.displayPath, hint },
     )
   }
   return first?.meta?.clusterId
@@ -79,7 +80,7 @@ export function clusterIdOf({ copies }: MetadataChoice, hint: string): string | 
  * Words a note on the voters and brokers whose copies were not given, and may be newer. Returns
  * none if all were given.
  */
-export function unseenNotes({ copies, log }: Pick<MetadataChoice, 'copies' | 'log'>): string[] {
+export function absentCopyNotes({ copies, log }: Pick<MetadataChoice, 'copies' | 'log'>): string[] {
   if (log === undefined) return []
   const nodes = [...new Set([...log.voters, ...log.state.brokers.keys()])].sort((a, b) => a - b)
   const seen = copies.map(({ meta }) => meta?.nodeId)

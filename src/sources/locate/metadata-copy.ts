@@ -8,7 +8,7 @@ import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { Batch } from '../../records/batch.ts'
 import { knownEpochs, type MetaProperties } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import { extentOf } from './replica-extent.ts'
+import { replicaExtentOf } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { ranked } from './replicas.ts'
 
@@ -45,17 +45,17 @@ export class MetadataCopy {
    * @param expected the end that the copy had before it lost records, which overrides the end that
    * its files show
    */
-  constructor(path: PartitionPath, former?: Pick<MetadataCopy, 'lastEpoch' | 'endOffset'>) {
+  constructor(path: PartitionPath, expected?: Pick<MetadataCopy, 'lastEpoch' | 'endOffset'>) {
     const { fs, dir } = path
-    const { logStartOffset, logEndOffset, lastEpoch } = extentOf(path)
+    const { logStartOffset, logEndOffset, lastEpoch } = replicaExtentOf(path)
     this.path = path
     this.meta = logDirectoryAt(fs, dirname(dir)).meta
     this.snapshots = ifIntact(() => snapshotsIn(fs, dir)) ?? []
     this.logStartOffset = logStartOffset
     this.logEndOffset = logEndOffset
     const { epoch = 0, offset } = this.snapshots.at(-1) ?? {}
-    this.lastEpoch = former?.lastEpoch ?? Math.max(epoch, lastEpoch)
-    this.endOffset = former?.endOffset ?? highest(logEndOffset, offset)
+    this.lastEpoch = expected?.lastEpoch ?? Math.max(epoch, lastEpoch)
+    this.endOffset = expected?.endOffset ?? highest(logEndOffset, offset)
   }
 
   get contents(): CopyContents {
@@ -111,7 +111,7 @@ export class MetadataCopy {
     try {
       const log = readMetadataLog(fs, dirname(dir), {
         withoutQuorumState: true,
-        folder: basename(dir),
+        dirName: basename(dir),
       })
       return log?.endOffset === 0n ? {} : { log }
     } catch (error) {

@@ -3,10 +3,10 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type FileSystem,
   ForwardingFileSystem,
-  isDataRoot,
+  isLogDir,
   NewPartitions,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from './foreign-folder.ts'
+import { refuseNewForeignDir } from './foreign-folder.ts'
 import { inputError, type Inputs } from './inputs.ts'
 
 /**
@@ -14,7 +14,7 @@ import { inputError, type Inputs } from './inputs.ts'
  * input, and what {@link NewPartitions} throws.
  * @param options.flag the flag that named them, for the hint
  */
-export function newCopies(
+export function newCopyDestinations(
   fs: FileSystem,
   dirs: readonly string[],
   inputs: Inputs,
@@ -45,10 +45,10 @@ class RememberedPaths extends ForwardingFileSystem {
 }
 
 function refuseDestination(fs: FileSystem, dir: string, option: string | undefined): void {
-  const root = dirname(resolve(dir))
-  if (!isDataRoot(fs, root)) return refuseNewStranger(fs, dir, option)
+  const logDir = dirname(resolve(dir))
+  if (!isLogDir(fs, logDir)) return refuseNewForeignDir(fs, dir, option)
   throw new InvalidArgumentError(
-    `${dir} would be in the log directory ${root}, on which a broker may be running`,
+    `${dir} would be in the log directory ${logDir}, on which a broker may be running`,
     {
       file: dir,
       hint: 'name a directory elsewhere, and add the partition with "kafkats adopt" when the broker is stopped',

@@ -3,18 +3,18 @@
  * which may have several log directories.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import { logDirectoryAt, mayBelongToSameNode } from '../../internal-topics/placement/directories.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { type FileSystem, isLivePartitionFolder } from '../../storage/index.ts'
-import type { DataRootPath, PartitionPath, ResolvedPath } from './resolve-path.ts'
+import { type FileSystem, isLivePartitionDir } from '../../storage/index.ts'
+import type { LogDirPath, PartitionPath, ResolvedPath } from './resolve-path.ts'
 
 /**
  * The log directories of one node that the user has named, and the layout that the node's metadata
  * gives them.
  */
 export interface NodePaths {
-  readonly roots: readonly DataRootPath[]
+  readonly logDirs: readonly LogDirPath[]
   readonly node: NodeLayout
 }
 
@@ -22,10 +22,10 @@ export interface NodePaths {
  * Returns a path as a log directory. Throws InvalidArgumentError for a partition directory or a
  * file.
  */
-export function needDataRoot(found: ResolvedPath): DataRootPath {
+export function requireResolvedLogDir(found: ResolvedPath): LogDirPath {
   if (found.kind === 'data-root') return found
-  throw new InvalidArgumentError(`${found.shown} is not a log directory`, {
-    file: found.shown,
+  throw new InvalidArgumentError(`${found.displayPath} is not a log directory`, {
+    file: found.displayPath,
     hint: 'name the directory that holds the partition directories; --topic NAME chooses among them',
   })
 }
@@ -35,11 +35,11 @@ export function needDataRoot(found: ResolvedPath): DataRootPath {
  * a log directory, or if the directories are of several nodes.
  */
 export function nodeOf(named: readonly ResolvedPath[], fs: FileSystem): NodePaths {
-  const roots = named.map(needDataRoot)
-  const [first, second] = groupByNode(roots, fs)
+  const logDirs = named.map(requireResolvedLogDir)
+  const [first, second] = groupByNode(logDirs, fs)
   if (first === undefined) throw new InvalidArgumentError('name a log directory')
   if (second === undefined) return first
-  const [a, b] = [first, second].map((each) => each.roots[0]?.shown)
+  const [a, b] = [first, second].map((each) => each.logDirs[0]?.displayPath)
   throw new InvalidArgumentError(`${a} and ${b} are not log directories of one node`, {
     file: b,
     hint: 'name the log.dirs of one broker, and run the command once for each broker or copy',
@@ -51,22 +51,22 @@ export function nodeOf(named: readonly ResolvedPath[], fs: FileSystem): NodePath
  * `meta.properties` allow it and they have no partition in common, which would make one a copy of
  * the other.
  */
-export function groupByNode(roots: readonly DataRootPath[], fs: FileSystem): readonly NodePaths[] {
-  const groups: DataRootPath[][] = []
-  const fitTogether = (a: DataRootPath, b: DataRootPath): boolean => {
+export function groupByNode(logDirs: readonly LogDirPath[], fs: FileSystem): readonly NodePaths[] {
+  const groups: LogDirPath[][] = []
+  const fitTogether = (a: LogDirPath, b: LogDirPath): boolean => {
     const names = new Set(a.partitions.map(({ name }) => name))
     const isCopy = b.partitions.some(({ name }) => names.has(name))
-    return !isCopy && mayBeOfOneNode(logDirectoryAt(fs, a.dir), logDirectoryAt(fs, b.dir))
+    return !isCopy && mayBelongToSameNode(logDirectoryAt(fs, a.dir), logDirectoryAt(fs, b.dir))
   }
-  for (const root of new Map(roots.map((each) => [each.dir, each])).values()) {
-    const group = groups.find((others) => others.every((other) => fitTogether(other, root)))
-    if (group === undefined) groups.push([root])
-    else group.push(root)
+  for (const logDir of new Map(logDirs.map((each) => [each.dir, each])).values()) {
+    const group = groups.find((others) => others.every((other) => fitTogether(other, logDir)))
+    if (group === undefined) groups.push([logDir])
+    else group.push(logDir)
   }
   return groups.map((group) => {
     const dirs = group.map(({ dir }) => dir)
     const only = group.length === 1 ? group[0] : undefined
-    return { roots: group, node: only?.node ?? new NodeLayout(dirs, { fs }) }
+    return { logDirs: group, node: only?.node ?? new NodeLayout(dirs, { fs }) }
   })
 }
 
@@ -74,9 +74,9 @@ export function groupByNode(roots: readonly DataRootPath[], fs: FileSystem): rea
  * Returns the partitions that a broker would serve, without those that are being deleted, sorted by
  * topic and partition number.
  */
-export function livePartitions({ roots }: Pick<NodePaths, 'roots'>): readonly PartitionPath[] {
-  return roots
+export function livePartitions({ logDirs }: Pick<NodePaths, 'logDirs'>): readonly PartitionPath[] {
+  return logDirs
     .flatMap(({ partitions }) => partitions)
-    .filter(({ name, hasLog }) => hasLog && isLivePartitionFolder(name))
+    .filter(({ name, hasLog }) => hasLog && isLivePartitionDir(name))
     .sort(byTopicAndNumber)
 }

@@ -4,7 +4,7 @@
  */
 import { CorruptBatchError } from '../../base/errors.ts'
 import { Log } from '../../storage/index.ts'
-import { rootStateOf, type PartitionPath } from './resolve-path.ts'
+import { logDirStateOf, type PartitionPath } from './resolve-path.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { onListing } from './live-partition.ts'
 import { storedStartOf } from './log-start.ts'
@@ -24,7 +24,7 @@ export function openToInspect(
   { usesUntrimmedIndexes = true }: InspectOptions = {},
 ): Log {
   const { fs } = partition
-  const state = rootStateOf(partition)
+  const state = logDirStateOf(partition)
   const log = Log.load(partition.dir, {
     fs,
     readOnly: true,

@@ -10,39 +10,39 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, originOf } from '../../storage/index.ts'
 import { mountsOf } from './source-mounts.ts'
-import { findPassedOver, isTakenByName, type PassedOver } from './passed-over.ts'
-import { type PartitionPath, shownOn } from './resolve-path.ts'
+import { findSkippedEntries, isReadableIfNamed, type SkippedEntry } from './passed-over.ts'
+import { type PartitionPath, toDisplayText } from './resolve-path.ts'
 
 /** The maximum number of paths in a proposed command. A longer command is useless on a screen. */
 const MAX_WORDS = 50
 
 /** The command that a note proposes. */
-export type TakingCommand = 'read' | 'verify'
+export type ProposedCommand = 'read' | 'verify'
 
 /**
  * Words a single note on all skipped entries, with the commands that would read them. Returns none
  * if `found` is empty.
  */
-export function passedOverNotes(
+export function skippedEntryNotes(
   fs: FileSystem,
-  found: readonly PassedOver[],
-  name: TakingCommand = 'read',
+  found: readonly SkippedEntry[],
+  name: ProposedCommand = 'read',
 ): string[] {
   const verb = name === 'read' ? 'reads' : 'checks'
   const clause = (
-    applies: (each: PassedOver) => boolean,
-    text: (names: string, own: readonly PassedOver[], isOne: boolean) => string,
+    applies: (each: SkippedEntry) => boolean,
+    text: (names: string, own: readonly SkippedEntry[], isOne: boolean) => string,
   ): string[] => {
     const own = found.filter(applies)
-    const names = namesText(own.map(({ path }) => shownOn(fs, path)))
+    const names = namesText(own.map(({ path }) => toDisplayText(fs, path)))
     return own.length === 0 ? [] : [text(names, own, own.length === 1)]
   }
   const clauses = [
-    ...clause(isTakenByName, (names, own, isOne) => {
+    ...clause(isReadableIfNamed, (names, own, isOne) => {
       const which =
         wordsOf(fs, own).length > MAX_WORDS ? 'the first of them' : isOne ? 'it' : 'them'
       const [look, are] = isOne ? ['looks like a log', 'is'] : ['look like logs', 'are']
-      return `${names} ${look}, but ${are} left out; ${takingCommand(fs, own, name)} ${verb} ${which}`
+      return `${names} ${look}, but ${are} left out; ${proposedCommandLine(fs, own, name)} ${verb} ${which}`
     }),
     ...clause(
       ({ kind }) => kind === 'packed',
@@ -57,7 +57,7 @@ export function passedOverNotes(
     ...clause(
       ({ kind }) => kind === 'large-archive',
       (names, own, isOne) => {
-        const command = takingCommand(fs, own.slice(0, 1), name)
+        const command = proposedCommandLine(fs, own.slice(0, 1), name)
         return `${names} ${isOne ? 'is' : 'are'} left out, and too large to search; ${command} ${verb} ${isOne ? 'it' : 'the first'} if that holds logs`
       },
     ),
@@ -73,16 +73,19 @@ export function passedOverNotes(
  * Searches one partition directory for skipped entries and words the note on them, for a caller
  * that has no `Source`.
  */
-export function notesOnPartition(partition: PartitionPath): string[] {
+export function skippedEntryNotesOf(partition: PartitionPath): string[] {
   const { fs } = partition
-  return passedOverNotes(fs, findPassedOver({ fs, paths: [], named: [partition] }, [partition]))
+  return skippedEntryNotes(
+    fs,
+    findSkippedEntries({ fs, paths: [], named: [partition] }, [partition]),
+  )
 }
 
 /** Words the command line that reads or verifies the skipped entries, in double quotes. */
-export function takingCommand(
+export function proposedCommandLine(
   fs: FileSystem,
-  found: readonly PassedOver[],
-  name: TakingCommand,
+  found: readonly SkippedEntry[],
+  name: ProposedCommand,
 ): string {
   const isRemote = found.some(({ path }) => originOf(fs, path).isOverNetwork)
   const flags = isRemote ? (mountsOf(fs)?.s3Flags ?? []).map(shellQuoted) : []
@@ -93,7 +96,7 @@ export function takingCommand(
  * Returns the shell words that name the entries. Several segments in a directory on the disk become
  * one pattern, such as `*.log.gz`, if it matches no other entry.
  */
-function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
+function wordsOf(fs: FileSystem, found: readonly SkippedEntry[]): string[] {
   const groups = Map.groupBy(found, ({ path, kind }) =>
     kind === 'segment' ? join(dirname(path), `*${endingOf(path)}`) : path,
   )
@@ -117,5 +120,5 @@ function endingOf(path: string): string {
 }
 
 function wordOf(fs: FileSystem, path: string): string {
-  return shellQuoted(path.startsWith('-') ? `.${sep}${path}` : shownOn(fs, path))
+  return shellQuoted(path.startsWith('-') ? `.${sep}${path}` : toDisplayText(fs, path))
 }

@@ -9,10 +9,10 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import {
   BACKUP_MANIFEST_NAME,
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   isFolder,
-  isInEmptyFolder,
-  isLivePartitionFolder,
+  isIgnoredInEmptyDir,
+  isLivePartitionDir,
   isLogName,
   isOwnEntry,
   isSegmentFile,
@@ -21,34 +21,39 @@ import {
 } from '../../storage/index.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
 import { mountsOf } from './source-mounts.ts'
-import { MAX_DEPTH } from './below.ts'
+import { MAX_SEARCH_DEPTH } from './below.ts'
 import { FIXED_NAMES } from './file-target.ts'
-import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
-import { type DataRootPath, follow, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
+import { findLikeness, isNamedLikeSegment, type LogLikeness } from './log-likeness.ts'
+import {
+  type LogDirPath,
+  followPath,
+  type PartitionPath,
+  type ResolvedPath,
+} from './resolve-path.ts'
 import { isCopyOfSegment } from './segment-copies.ts'
 
 /** A file or directory that may contain records, and that the command does not read. */
-export interface PassedOver {
+export interface SkippedEntry {
   /** The path as the user would write it, starting with the named directory. */
   readonly path: string
   /**
    * `logs` is a directory with segments or partitions, and `unreadable` is an entry that could not
    * be examined. The other kinds are files.
    */
-  readonly kind: 'logs' | 'unreadable' | Likeness['kind']
+  readonly kind: 'logs' | 'unreadable' | LogLikeness['kind']
   /** The program that decompresses a `packed` file. */
   readonly packer?: string | undefined
   /**
    * The partition in whose directory the file lies. Undefined for an entry outside partition
    * directories.
    */
-  readonly around?: PartitionPath | undefined
+  readonly parentPartition?: PartitionPath | undefined
   /** The base offset of the first batch that was found in a `segment`. */
   readonly firstOffset?: bigint | undefined
 }
 
 /** Whether a command could read the entry if the user named it directly. */
-export function isTakenByName({ kind }: PassedOver): boolean {
+export function isReadableIfNamed({ kind }: SkippedEntry): boolean {
   return kind === 'logs' || kind === 'segment' || kind === 'archive'
 }
 
@@ -64,7 +69,7 @@ const REMOTE_INDEX_CACHE_NAME = 'remote-log-index-cache'
  * paths in `named` do not cover.
  * @param partitions the partitions among them that the command reads as a whole
  */
-export function findPassedOver(
+export function findSkippedEntries(
   {
     fs,
     paths,
@@ -75,13 +80,13 @@ export function findPassedOver(
     readonly named: readonly ResolvedPath[]
   },
   partitions: readonly PartitionPath[],
-): readonly PassedOver[] {
-  const search = new PassedOverSearch(
+): readonly SkippedEntry[] {
+  const search = new SkippedEntrySearch(
     fs,
     named.map((found) => (found.kind === 'file' ? found.path : found.dir)),
   )
   const mounts = mountsOf(fs)
-  const look = (): readonly PassedOver[] => {
+  const look = (): readonly SkippedEntry[] => {
     for (const found of named) if (found.kind === 'data-root') search.addResolved(found)
     for (const partition of partitions) search.addResolved(partition)
     for (const path of paths) search.addContainer(mounts?.containerOf(path) ?? path)
@@ -95,13 +100,13 @@ export function findPassedOver(
  * directory takes no call of the file system, because it uses the names that were listed when the
  * path was resolved.
  */
-export class PassedOverSearch {
+export class SkippedEntrySearch {
   readonly #fs: FileSystem
   readonly #taken: ReadonlySet<string>
   /** The ancestor directories of the paths in `#taken`. */
   readonly #above = new Set<string>()
-  readonly #found = new Map<string, PassedOver>()
-  #names = 0
+  readonly #found = new Map<string, SkippedEntry>()
+  #nameCount = 0
 
   /** @param taken the absolute paths of the files and directories that the command reads */
   constructor(fs: FileSystem, taken: readonly string[]) {
@@ -110,7 +115,7 @@ export class PassedOverSearch {
     for (let path of taken) while (!this.#above.has((path = dirname(path)))) this.#above.add(path)
   }
 
-  get found(): readonly PassedOver[] {
+  get found(): readonly SkippedEntry[] {
     return [...this.#found.values()]
   }
 
@@ -118,21 +123,21 @@ export class PassedOverSearch {
    * Searches the entries of a log directory or partition directory that were not recognized as
    * partitions or segments when it was resolved.
    */
-  addResolved(found: DataRootPath | PartitionPath): void {
-    const { dir, shown } = found
+  addResolved(found: LogDirPath | PartitionPath): void {
+    const { dir, displayPath } = found
     for (const link of mountsOf(this.#fs)?.links ?? []) {
       if (resolve(link, '..') !== dir) continue
       const name = basename(link)
-      if (found.kind === 'data-root' ? isLivePartitionFolder(name) : isLogName(name))
-        this.#add(link, 'unreadable', found.kind === 'data-root' ? {} : { around: found })
+      if (found.kind === 'data-root' ? isLivePartitionDir(name) : isLogName(name))
+        this.#add(link, 'unreadable', found.kind === 'data-root' ? {} : { parentPartition: found })
     }
     const names = found.otherNames.filter((name) => !isSideFile(name))
     if (names.length === 0) return
-    if (found.kind === 'data-root') this.addEntries(shown, names)
+    if (found.kind === 'data-root') this.addEntries(displayPath, names)
     // A volume such as `broker-1` is named like a partition, but is a log directory.
-    else if (!found.hasLog && !this.#taken.has(dir) && isDataRoot(this.#fs, dir))
-      this.addFolder(shown)
-    else this.#search(shown, names, 0, found)
+    else if (!found.hasLog && !this.#taken.has(dir) && isLogDir(this.#fs, dir))
+      this.addDir(displayPath)
+    else this.#search(displayPath, names, 0, found)
   }
 
   /** Searches the given entries of a directory that is not a partition directory. */
@@ -147,62 +152,72 @@ export class PassedOverSearch {
   addContainer(dir: string): void {
     const path = resolve(dir)
     if (this.#above.has(path) && !this.#taken.has(path) && isFolder(this.#fs, path))
-      this.addFolder(dir)
+      this.addDir(dir)
   }
 
   /** Searches a directory of which a command reads only a part, or nothing. */
-  addFolder(dir: string, depth = 0): void {
+  addDir(dir: string, depth = 0): void {
     const fs = this.#fs
     const names = bestEffort(() => fs.list(dir))
     if (names === undefined && depth <= 1 && fs.exists(dir)) this.#add(dir, 'unreadable')
     if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
     if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
-    if (depth === 1) this.#names = 0
+    if (depth === 1) this.#nameCount = 0
     const limit = MAX_NAMES[originOf(fs, dir).isOverNetwork ? 'network' : 'disk']
-    const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#names))
-    if (depth > 0) this.#names += searched.length
+    const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#nameCount))
+    if (depth > 0) this.#nameCount += searched.length
     this.#search(dir, searched, depth)
   }
 
-  #search(dir: string, names: readonly string[], depth: number, around?: PartitionPath): void {
+  #search(
+    dir: string,
+    names: readonly string[],
+    depth: number,
+    parentPartition?: PartitionPath,
+  ): void {
     const fs = this.#fs
     for (const name of names) {
       const path = join(dir, name)
       if (isSideFile(name) || this.#isTaken(path)) continue
-      const found = bestEffort(() => follow(fs, path))
+      const found = bestEffort(() => followPath(fs, path))
       // A dangling link may lead to a disk that is not mounted, and is reported. An entry that a
       // broker has just deleted is not.
       if (
         found === undefined &&
-        isLivePartitionFolder(name) &&
+        isLivePartitionDir(name) &&
         bestEffort(() => fs.stat(path))?.isSymbolicLink === true
       )
         this.#add(path, 'unreadable')
       if (found === undefined || this.#taken.has(found.absolute)) continue
-      if (found.isFile) this.#addFile(path, found.absolute, around)
+      if (found.isFile) this.#addFile(path, found.absolute, parentPartition)
       // Links are followed only at the top level, because a link may lead to a directory above it
       // and form a cycle.
-      else if (depth <= MAX_DEPTH && (depth === 0 || fs.stat(path)?.isSymbolicLink !== true))
-        this.addFolder(path, depth + 1)
+      else if (depth <= MAX_SEARCH_DEPTH && (depth === 0 || fs.stat(path)?.isSymbolicLink !== true))
+        this.addDir(path, depth + 1)
     }
   }
 
-  #addFile(path: string, real: string, around: PartitionPath | undefined): void {
+  #addFile(path: string, real: string, parentPartition: PartitionPath | undefined): void {
     const name = basename(path)
-    const place = { name, isInPartition: around !== undefined }
+    const place = { name, isInPartition: parentPartition !== undefined }
     const looked = bestEffort(() => ({ likeness: findLikeness(this.#fs, real, place) }))
-    if (looked === undefined && isNamedLikeSegment(name)) this.#add(path, 'unreadable', { around })
+    if (looked === undefined && isNamedLikeSegment(name))
+      this.#add(path, 'unreadable', { parentPartition })
     const likeness = looked?.likeness
     if (likeness === undefined) return
-    if (around !== undefined && bestEffort(() => isCopyOfSegment(around, name, likeness))) return
+    if (
+      parentPartition !== undefined &&
+      bestEffort(() => isCopyOfSegment(parentPartition, name, likeness))
+    )
+      return
     this.#add(path, likeness.kind, {
-      around,
+      parentPartition,
       packer: likeness.kind === 'packed' ? likeness.packer : undefined,
       firstOffset: likeness.kind === 'segment' ? likeness.firstOffset : undefined,
     })
   }
 
-  #add(path: string, kind: PassedOver['kind'], facts: Partial<PassedOver> = {}): void {
+  #add(path: string, kind: SkippedEntry['kind'], facts: Partial<SkippedEntry> = {}): void {
     this.#found.set(resolve(path), { path, kind, ...facts })
   }
 
@@ -216,13 +231,13 @@ export class PassedOverSearch {
    */
   #holdsLogs(dir: string, names: readonly string[]): boolean {
     const fs = this.#fs
-    const holdsSegments = (folder: string, all: readonly string[] = []): boolean =>
+    const holdsSegments = (partitionDir: string, all: readonly string[] = []): boolean =>
       all.some(
-        (name) => isSegmentFile(fs, folder, name) || parseObjectName(name)?.suffix === '.log',
+        (name) => isSegmentFile(fs, partitionDir, name) || parseObjectName(name)?.suffix === '.log',
       )
     return (
       holdsSegments(dir, names) ||
-      names.filter(isLivePartitionFolder).some((name) =>
+      names.filter(isLivePartitionDir).some((name) =>
         holdsSegments(
           join(dir, name),
           bestEffort(() => fs.list(join(dir, name))),
@@ -242,7 +257,7 @@ function isSideFile(name: string): boolean {
     (parseFileName(name) !== undefined && !isLogName(name)) ||
     FIXED_NAMES.includes(name) ||
     name === REMOTE_INDEX_CACHE_NAME ||
-    isInEmptyFolder(name) ||
+    isIgnoredInEmptyDir(name) ||
     isOwnEntry(name)
   )
 }

@@ -11,7 +11,7 @@ import {
   type FileSystem,
   LOG_SUFFIX,
 } from '../../storage/index.ts'
-import { backupsOf, isUnfinished, shownBackup } from './backup-manifests.ts'
+import { backupsOf, isBackupUnfinished, backupDisplayPath } from './backup-manifests.ts'
 
 interface Place {
   readonly fs: FileSystem
@@ -53,11 +53,11 @@ export function findCutSegment({ fs, dir }: Place): string | undefined {
 export function interruptionHint({
   fs,
   dir,
-  shown,
-}: Place & { readonly shown: string }): string | undefined {
+  displayPath,
+}: Place & { readonly displayPath: string }): string | undefined {
   const backups = bestEffort(() => backupsOf(fs, dir)) ?? []
   const last = backups.sort((a, b) => compareBackups(a.backupDir, b.backupDir)).at(-1)
-  if (last === undefined || !isUnfinished(fs, last.backupDir)) return undefined
-  const backup = shownBackup({ dir, shown }, last.backupDir)
+  if (last === undefined || !isBackupUnfinished(fs, last.backupDir)) return undefined
+  const backup = backupDisplayPath({ dir, displayPath }, last.backupDir)
   return `"${last.manifest.command}" or its undoing was interrupted here, and "kafkats restore ${shellQuoted(backup)}" puts back what it removed`
 }

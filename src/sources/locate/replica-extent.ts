@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import {
   knownEpochs,
@@ -19,7 +19,7 @@ import {
 import { claimOf, HeaderCheck } from '../scan/header-check.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
-import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from './resolve-path.ts'
 import { endOfSegmentAt, type SegmentEndOptions } from '../scan/segment-end.ts'
 import { onListing } from './live-partition.ts'
 
@@ -35,7 +35,7 @@ export interface ReplicaExtent {
    * The log end offset before any loss. It is above `logEndOffset` if the checkpoints show that the
    * log was once longer.
    */
-  readonly formerEndOffset: bigint
+  readonly expectedEndOffset: bigint
   /** The checkpointed high watermark, or 0 if there is none. */
   readonly highWatermark: bigint
   /** The leader epoch of the last batch, or -1 if there is no batch. */
@@ -64,7 +64,7 @@ export const NO_EXTENT: ReplicaExtent = {
   logStartOffset: 0n,
   firstBase: 0n,
   logEndOffset: 0n,
-  formerEndOffset: 0n,
+  expectedEndOffset: 0n,
   highWatermark: 0n,
   lastEpoch: NO_PARTITION_LEADER_EPOCH,
   lastTimestamp: -1n,
@@ -80,7 +80,7 @@ type Depth = LogWalkOptions['read']
  * @param read with `headers`, no checksum is verified, and only the end of an unclosed segment is
  * read
  */
-export function extentOf(partition: PartitionPath, read: Depth = 'checked'): ReplicaExtent {
+export function replicaExtentOf(partition: PartitionPath, read: Depth = 'checked'): ReplicaExtent {
   const extent = ifIntact(() =>
     onListing(
       partition,
@@ -97,26 +97,27 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
   // The checkpoints have no entry for the metadata log.
-  const state = partition.name === METADATA_FOLDER ? undefined : rootStateOf(partition, 'last-read')
+  const state =
+    partition.name === METADATA_DIR_NAME ? undefined : logDirStateOf(partition, 'last-read')
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases, read), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
   const missing = known > logEndOffset ? new MissingOffsets(partition) : undefined
-  const formerEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
+  const expectedEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
   // The leader epoch checkpoint also lists epochs without records, so it is used only for offsets
   // that the log is known to have had.
-  const epochs = formerEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
+  const epochs = expectedEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
   // A log that has only lost its end gets the epoch that began at its first lost offset, if one
   // did, because another replica of that epoch may have more of its records.
   const isCut = last !== undefined && end !== 'damaged'
   const listed = isCut
     ? epochs.findLast(({ startOffset }) => startOffset === last.nextOffset)
-    : (epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0])
+    : (epochs.findLast(({ startOffset }) => startOffset < expectedEndOffset) ?? epochs[0])
   return {
     logStartOffset: highest(0n, bases[0], state?.logStartOffset),
     firstBase: bases[0] ?? 0n,
     logEndOffset,
-    formerEndOffset,
+    expectedEndOffset,
     highWatermark: state?.highWatermark ?? 0n,
     lastEpoch: listed?.epoch ?? last?.epoch ?? NO_PARTITION_LEADER_EPOCH,
     lastTimestamp: last?.timestamp ?? -1n,

@@ -8,18 +8,23 @@ import type { ClusterLayout } from '../../internal-topics/placement/cluster-layo
 import { bestEffort } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { topicIdIn } from '../../storage/index.ts'
-import { areLevel, lacksOffsets, type PartitionReplicas, type Replica } from './replicas.ts'
+import {
+  haveSameEnd,
+  lacksOffsets,
+  type PartitionReplicas,
+  type RankedReplica,
+} from './replicas.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { repairCommand } from '../hints.ts'
 
 /** Words the notes on which replicas were chosen, and on the records that the choice leaves out. */
 export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
-  const among = (fits: (each: Replica, best: Replica) => boolean): Replica[] =>
+  const among = (fits: (each: RankedReplica, best: RankedReplica) => boolean): RankedReplica[] =>
     all.flatMap(({ replicas, best }) =>
       replicas.filter((each) => best !== undefined && !each.isOfOtherTopic && fits(each, best)),
     )
-  const isUnknown = ({ path: { topic }, topicId }: Replica): boolean => {
+  const isUnknown = ({ path: { topic }, topicId }: RankedReplica): boolean => {
     if (topic === METADATA_TOPIC || node.metadata.found === undefined) return false
     const known = node.topic(topic)?.topicId
     return known === undefined || (topicId ?? known) !== known
@@ -61,7 +66,7 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
     ),
     ...erasureNotes(all, node),
     ...noteOn(
-      among((each) => each.isPassedOver === true),
+      among((each) => each.isDemoted === true),
       (names) =>
         `offsets are missing from ${names}, so another replica is taken; "kafkats verify" shows them`,
     ),
@@ -72,8 +77,8 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
     ),
     ...noteOn(
       among(
-        ({ formerEndOffset: former, logEndOffset }, best) =>
-          former > logEndOffset && former > best.logEndOffset,
+        ({ expectedEndOffset: expectedEnd, logEndOffset }, best) =>
+          expectedEnd > logEndOffset && expectedEnd > best.logEndOffset,
       ),
       (names) =>
         `the last records may be lost: the checkpoints of ${names} lie beyond the end of the chosen replica`,
@@ -86,16 +91,17 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
  * the sizes of the replicas show that some of them have missed an erasure.
  */
 function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
-  const stale: Replica[] = []
-  const smaller: Replica[] = []
-  const larger: Replica[] = []
+  const stale: RankedReplica[] = []
+  const smaller: RankedReplica[] = []
+  const larger: RankedReplica[] = []
   for (const { topic, replicas, best } of all) {
     if (best === undefined || topic === METADATA_TOPIC) continue
     const inSync = replicas.filter((each) => each.isr === 'in' && !each.isOfOtherTopic)
-    const differs = (each: Replica): boolean => !areLevel(each, best) || each.bytes !== best.bytes
+    const differs = (each: RankedReplica): boolean =>
+      !haveSameEnd(each, best) || each.bytes !== best.bytes
     if (best.isr === 'out' && inSync.length > 0 && inSync.every(differs)) stale.push(best)
     else if (node.compactionOf(topic) === undefined) {
-      const alike = replicas.filter((each) => spanTheSame(each, best) && each.isPassedOver !== true)
+      const alike = replicas.filter((each) => spanTheSame(each, best) && each.isDemoted !== true)
       smaller.push(
         ...alike.filter(
           (each) =>
@@ -126,8 +132,8 @@ function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): s
 export const ERASED_MAY_BE_BACK = 'records that were not erased on every node may be back'
 
 /** Whether the files of two replicas cover the same offsets, so that their sizes can be compared. */
-function spanTheSame(a: Replica, b: Replica): boolean {
-  return areLevel(a, b) && a.firstBase === b.firstBase && a.end === 'clean' && b.end === 'clean'
+function spanTheSame(a: RankedReplica, b: RankedReplica): boolean {
+  return haveSameEnd(a, b) && a.firstBase === b.firstBase && a.end === 'clean' && b.end === 'clean'
 }
 
 export function deletedTopicNotes(leftOut: readonly PartitionReplicas[]): string[] {
@@ -141,8 +147,8 @@ export function deletedTopicNotes(leftOut: readonly PartitionReplicas[]): string
 function chosenNote(all: readonly PartitionReplicas[]): string[] {
   const chosen = all.flatMap(({ replicas, best }) => (replicas.length > 1 && best?.path) || [])
   const parts = Array.from(
-    Map.groupBy(chosen, ({ shown }) => dirname(shown)),
-    ([root, paths]) => `${namesText(paths.map(({ name }) => name))} from ${root}`,
+    Map.groupBy(chosen, ({ displayPath }) => dirname(displayPath)),
+    ([logDir, paths]) => `${namesText(paths.map(({ name }) => name))} from ${logDir}`,
   )
   return parts.length === 0
     ? []
@@ -163,8 +169,10 @@ function unnamedNote(all: readonly PartitionReplicas[], node: ClusterLayout): st
   return [`the replicas on ${brokers} are not among these directories, and may have newer records`]
 }
 
-function noteOn(replicas: readonly Replica[], text: (names: string) => string): string[] {
-  return replicas.length === 0 ? [] : [text(namesText(replicas.map(({ path }) => path.shown)))]
+function noteOn(replicas: readonly RankedReplica[], text: (names: string) => string): string[] {
+  return replicas.length === 0
+    ? []
+    : [text(namesText(replicas.map(({ path }) => path.displayPath)))]
 }
 
 /**
@@ -180,10 +188,10 @@ export function otherReplicasHint(
   const [best, ...others] = replicas.filter((each) => !each.isOfOtherTopic && each.path.hasLog)
   const [next] = others
   if (best === undefined || next === undefined) return undefined
-  const instead = `the next best replica is ${shellQuoted(next.path.shown)}, which ${areLevel(next, best) ? 'has the same end' : 'is behind'}`
+  const instead = `the next best replica is ${shellQuoted(next.path.displayPath)}, which ${haveSameEnd(next, best) ? 'has the same end' : 'is behind'}`
   if (!isOnDisk) return instead
-  const from = others.flatMap(({ path }) => ['--from', path.shown])
-  return `"${repairCommand('recover', best.path.shown, ...from)}" repairs it; ${instead}`
+  const from = others.flatMap(({ path }) => ['--from', path.displayPath])
+  return `"${repairCommand('recover', best.path.displayPath, ...from)}" repairs it; ${instead}`
 }
 
 /**

@@ -12,19 +12,19 @@ import { type IsrMembership, isrMembership } from './isr.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { startAfterDeletions } from './known-deletions.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
-import { extentOf, NO_EXTENT, type ReplicaExtent } from './replica-extent.ts'
+import { replicaExtentOf, NO_EXTENT, type ReplicaExtent } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { onListing } from './live-partition.ts'
 import { type Omission, readOrOmit } from '../omission.ts'
 
 /** A partition directory and the broker that it belongs to. */
-export interface PlacedPartition {
+export interface PartitionOnBroker {
   readonly path: PartitionPath
   /** The node id, or undefined if the node's `meta.properties` cannot be read. */
   readonly brokerId: number | undefined
 }
 
-export interface Replica extends PlacedPartition, ReplicaExtent {
+export interface RankedReplica extends PartitionOnBroker, ReplicaExtent {
   readonly topicId: string | undefined
   /**
    * Whether the replica is a leftover of another topic with the same name. Such a replica is never
@@ -42,7 +42,7 @@ export interface Replica extends PlacedPartition, ReplicaExtent {
    */
   readonly keptStartOffset: bigint
   /** Set if the replica would be the best one, but lacks offsets before its last segment. */
-  readonly isPassedOver?: true
+  readonly isDemoted?: true
   /**
    * The failed read that kept the replica's extent from being determined, as an omission
    * (sources/omission.ts). The replica is ranked as empty, although it may have the most records.
@@ -54,14 +54,14 @@ export interface PartitionReplicas extends TopicPartition {
   /** The name in the form `topic-partition`. */
   readonly name: string
   /** All replicas, ranked with the best one first. */
-  readonly replicas: readonly Replica[]
+  readonly replicas: readonly RankedReplica[]
   /**
    * The replica that is read. Undefined if all replicas belong to another topic with the same name.
    */
-  readonly best: Replica | undefined
+  readonly best: RankedReplica | undefined
 }
 
-type Found = Omit<Replica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
+type Found = Omit<RankedReplica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
 
 /** The values by which candidates are compared, in order of priority. The greater value wins. */
 type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
@@ -70,13 +70,13 @@ type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
  * The criteria that concern the end of the log. The epoch is compared before the log end offset,
  * because a leader that was cut off may have the longest log (KIP-966).
  */
-const END_CRITERIA: Criteria<Replica> = [
+const END_CRITERIA: Criteria<RankedReplica> = [
   (each) => !each.isOfOtherTopic,
   (each) => each.lastEpoch,
   (each) => each.logEndOffset,
   // If only a damaged replica had the last records, that replica wins, so that reading it reports
   // their loss.
-  (each) => each.end === 'damaged' && each.formerEndOffset > each.logEndOffset,
+  (each) => each.end === 'damaged' && each.expectedEndOffset > each.logEndOffset,
   (each) => each.end !== 'damaged',
   (each) => each.end === 'clean',
 ]
@@ -86,7 +86,7 @@ const END_CRITERIA: Criteria<Replica> = [
  * @param known the topic of that name in the metadata log, or undefined if it has none
  */
 export function rankReplicas(
-  placed: readonly PlacedPartition[],
+  placed: readonly PartitionOnBroker[],
   known: TopicState | undefined,
 ): readonly PartitionReplicas[] {
   const found = placed
@@ -95,7 +95,7 @@ export function rankReplicas(
       let omission: Omission | undefined
       const read = readOrOmit(
         (failed) => (omission = failed),
-        () => ({ topicId: topicIdIn(path.fs, path.dir), ...extentOf(path) }),
+        () => ({ topicId: topicIdIn(path.fs, path.dir), ...replicaExtentOf(path) }),
       )
       return { path, brokerId, ...(read ?? { topicId: undefined, ...NO_EXTENT, omission }) }
     })
@@ -127,14 +127,14 @@ export function rankReplicas(
  * Sorts the replicas of one partition, best first. The log ends are compared before ISR membership,
  * because an in-sync replica may have lost records that another still has.
  */
-function inOrder(replicas: readonly Replica[]): readonly Replica[] {
+function inOrder(replicas: readonly RankedReplica[]): readonly RankedReplica[] {
   const inSync = replicas.filter(({ isr }) => isr === 'in')
   const all = ranked(replicas, [
     ...END_CRITERIA,
     (each) => -each.keptStartOffset,
     // A replica outside the ISR may have missed a `kafkats erase`, unless it has the same end and
     // size as one in the ISR.
-    (each) => inSync.some((other) => areLevel(each, other) && each.bytes === other.bytes),
+    (each) => inSync.some((other) => haveSameEnd(each, other) && each.bytes === other.bytes),
     (each) => each.logStartOffset,
     // A replica that has lost a segment in the middle is smaller.
     (each) => each.bytes,
@@ -143,18 +143,18 @@ function inOrder(replicas: readonly Replica[]): readonly Replica[] {
   ])
   const [first] = all
   if (first === undefined || first.path.topic === METADATA_TOPIC) return all
-  const rivals = all.filter((each) => areLevel(each, first) && each.end !== 'damaged')
+  const rivals = all.filter((each) => haveSameEnd(each, first) && each.end !== 'damaged')
   if (first.end === 'damaged' || rivals.every(({ bytes }) => bytes === first.bytes)) return all
   // The search reads the end of every segment, so it stops at the first replica that is proven to be intact.
   const intact = rivals.find((each) => bestEffort(() => lacksOffsets(each, rivals)) === false)
   if (intact === undefined) return all
   const at = all.indexOf(intact)
-  const passed = all.slice(0, at).map((each): Replica => ({ ...each, isPassedOver: true }))
-  return [intact, ...passed, ...all.slice(at + 1)]
+  const demoted = all.slice(0, at).map((each): RankedReplica => ({ ...each, isDemoted: true }))
+  return [intact, ...demoted, ...all.slice(at + 1)]
 }
 
 /** Whether two replicas end at the same record. */
-export function areLevel(a: Replica, b: Replica): boolean {
+export function haveSameEnd(a: RankedReplica, b: RankedReplica): boolean {
   return (
     a.isOfOtherTopic === b.isOfOtherTopic &&
     a.lastEpoch === b.lastEpoch &&
@@ -166,7 +166,10 @@ export function areLevel(a: Replica, b: Replica): boolean {
  * Whether a replica lacks offsets before its end. A proven loss always counts. A gap of unknown
  * cause, or a closed segment that is incomplete, counts only if one of the `rivals` is larger.
  */
-export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
+export function lacksOffsets(
+  { path, bytes }: RankedReplica,
+  rivals: readonly RankedReplica[],
+): boolean {
   const { fs, dir } = path
   // A tiered replica is not checked, because that would fetch the end of every remote segment.
   if (path.origin.remotePart !== undefined) return false
@@ -183,7 +186,11 @@ export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[
  * Returns the path through which a chosen replica is read. It hides the records whose deletion the
  * replica has missed.
  */
-export function takenPath({ path, logStartOffset, keptStartOffset }: Replica): PartitionPath {
+export function pathToRead({
+  path,
+  logStartOffset,
+  keptStartOffset,
+}: RankedReplica): PartitionPath {
   return keptStartOffset > logStartOffset ? { ...path, keptStartOffset } : path
 }
 

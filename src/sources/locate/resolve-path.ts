@@ -8,25 +8,25 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import {
-  belongsToRoot,
-  dataRootOf,
+  belongsToLogDir,
+  logDirOf,
   type FileSystem,
   inStoredCase,
-  isDataRoot,
+  isLogDir,
   isFolder,
   isSegmentFile,
   LOG_SUFFIX,
   logFileName,
   offsetOfFileName,
   osErrorCode,
-  type OtherWork,
+  type UnrelatedJournalTest,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   pathIn,
   readSideFiles,
   refuseUnfinished,
   refuseUnfinishedAmong,
-  type RootState,
+  type LogDirState,
   type SideFiles,
 } from '../../storage/index.ts'
 import {
@@ -52,7 +52,7 @@ export interface PartitionPath extends LogPlace {
   /** The absolute path of the directory. */
   readonly dir: string
   /** The path for messages: as the user gave it, or continued from the path that the user gave. */
-  readonly shown: string
+  readonly displayPath: string
   /** The name of the directory, which is `topic-partition` unless it was renamed. */
   readonly name: string
   readonly topic: string
@@ -62,7 +62,7 @@ export interface PartitionPath extends LogPlace {
    * The absolute path of the log directory that contains the partition. Undefined for a directory
    * outside any log directory.
    */
-  readonly root: string | undefined
+  readonly logDir: string | undefined
   /**
    * The layout of that log directory, which gives access to its metadata log and checkpoints.
    * Undefined if `logDir` is.
@@ -88,7 +88,7 @@ export interface PartitionPath extends LogPlace {
    */
   readonly namedPaths: readonly string[]
   /** The error from listing the directory, such as EACCES or EIO. Undefined if it can be listed. */
-  readonly denial: StorageIoError | undefined
+  readonly listingError: StorageIoError | undefined
   /** @internal See {@link withTopicId}. */
   readonly topicId?: string | undefined
 }
@@ -99,17 +99,17 @@ export interface FilePath {
   /** The absolute path of the file. */
   readonly path: string
   /** The path as the user gave it, for messages. */
-  readonly shown: string
+  readonly displayPath: string
   readonly name: string
   /** The directory that contains the file, treated as a partition. */
   readonly partition: PartitionPath
 }
 
 /** A log directory, or any directory of partition directories. */
-export interface DataRootPath {
+export interface LogDirPath {
   readonly kind: 'data-root'
   readonly dir: string
-  readonly shown: string
+  readonly displayPath: string
   /**
    * The partition directories, including links to directories, sorted by {@link byTopicAndNumber}.
    */
@@ -126,9 +126,9 @@ export interface DataRootPath {
   readonly node: NodeLayout
 }
 
-export type ResolvedPath = PartitionPath | FilePath | DataRootPath
+export type ResolvedPath = PartitionPath | FilePath | LogDirPath
 
-const OF_SEGMENT = /^[+-]?\d+\.(?:log|index|timeindex|txnindex|snapshot)$/
+const SEGMENT_FILE_NAME = /^[+-]?\d+\.(?:log|index|timeindex|txnindex|snapshot)$/
 
 const HINT =
   'name a partition directory, such as data/orders-0, a file in it, or the directory that holds such directories'
@@ -158,31 +158,31 @@ export function resolvePath(
   fs: FileSystem,
   nodes: NodeLookup = nodeLookup(fs),
   namedPaths: readonly string[] = [],
-  isOther?: OtherWork,
+  isOther?: UnrelatedJournalTest,
 ): ResolvedPath {
   const refusal = mountsOf(fs)?.refusalOf(path)
   if (refusal !== undefined) throw refusal
-  const found = follow(fs, path)
+  const found = followPath(fs, path)
   if (found.isFile) {
     refuseRedpanda(path, [basename(found.absolute)])
-    refuseUnfinished(fs, dirname(found.shown), dirname(found.absolute))
+    refuseUnfinished(fs, dirname(found.displayPath), dirname(found.absolute))
     return filePath(fs, found, nodes)
   }
-  const { absolute, shown } = found
+  const { absolute, displayPath } = found
   const names = fs.list(absolute)
-  refuseUnfinished(fs, shown, absolute, isOther)
+  refuseUnfinished(fs, displayPath, absolute, isOther)
   const partition = (): PartitionPath =>
-    partitionPath(fs, absolute, shown, nodes(dirname(absolute)), { names, namedPaths })
+    partitionPath(fs, absolute, displayPath, nodes(dirname(absolute)), { names, namedPaths })
   if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
-  const looksLikePartition = parsePartitionFolder(basename(absolute)) !== undefined
+  const looksLikePartition = parsePartitionDir(basename(absolute)) !== undefined
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
-  if (!isDataRoot(fs, absolute)) {
+  if (!isLogDir(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partition()
-    refuseUnfinishedAmong(fs, { dir: absolute, shown }, names, isOther)
+    refuseUnfinishedAmong(fs, { dir: absolute, displayPath }, names, isOther)
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
-      const isInRoot = looksLikePartition && dataRootOf(fs, absolute) !== undefined
-      if (hasFiles || isInRoot) return partition()
-      refuseVolume(fs, absolute, shown)
+      const isInLogDir = looksLikePartition && logDirOf(fs, absolute) !== undefined
+      if (hasFiles || isInLogDir) return partition()
+      refuseVolume(fs, absolute, displayPath)
       throw new NotAPartitionError(
         `${path} is neither a partition nor a log directory: it holds no segment and no partition directory`,
         { file: path, hint: HINT },
@@ -191,17 +191,17 @@ export function resolvePath(
   }
   const node = nodes(absolute)
   const partitions = node
-    .foldersIn(absolute)
+    .partitionDirNamesIn(absolute)
     .map((name) =>
-      partitionPath(fs, pathIn(absolute, name), pathIn(shown, name), node, {
+      partitionPath(fs, pathIn(absolute, name), pathIn(displayPath, name), node, {
         wasListed: true,
         namedPaths,
       }),
     )
     .sort(byTopicAndNumber)
-  const taken = new Set(node.foldersIn(absolute))
+  const taken = new Set(node.partitionDirNamesIn(absolute))
   const otherNames = names.filter((name) => !taken.has(name))
-  return { kind: 'data-root', dir: absolute, shown, partitions, otherNames, node }
+  return { kind: 'data-root', dir: absolute, displayPath, partitions, otherNames, node }
 }
 
 /**
@@ -220,16 +220,16 @@ export function resolveEach(
  * Converts a path, or a sentence that contains paths, to the form that the user would write. The
  * internal paths of buckets, archives and renamed files are replaced.
  */
-export function shownOn(fs: FileSystem, text: string): string {
-  return mountsOf(fs)?.shown(text) ?? text
+export function toDisplayText(fs: FileSystem, text: string): string {
+  return mountsOf(fs)?.toDisplayText(text) ?? text
 }
 
 /**
  * Returns the partitions of a log directory without those whose names end in `-delete`, `-stray` or
  * `-future`.
  */
-export function currentPartitions({ partitions }: DataRootPath): readonly PartitionPath[] {
-  return partitions.filter(({ name }) => parsePartitionFolder(name)?.suffix === undefined)
+export function currentPartitions({ partitions }: LogDirPath): readonly PartitionPath[] {
+  return partitions.filter(({ name }) => parsePartitionDir(name)?.suffix === undefined)
 }
 
 /**
@@ -239,13 +239,13 @@ export function currentPartitions({ partitions }: DataRootPath): readonly Partit
  * @param checkpoints with `last-read`, the files are not checked for changes, which suits a summary
  * of thousands of partitions
  */
-export function rootStateOf(
-  { fs, name, root, node, keptStartOffset }: PartitionPath,
+export function logDirStateOf(
+  { fs, name, logDir, node, keptStartOffset }: PartitionPath,
   checkpoints: 'current' | 'last-read' = 'current',
-): RootState | undefined {
-  if (root === undefined) return undefined
+): LogDirState | undefined {
+  if (logDir === undefined) return undefined
   const view =
-    checkpoints === 'current' ? node?.currentViewOf(root, unlisted(fs)) : node?.viewOf(root)
+    checkpoints === 'current' ? node?.currentViewOf(logDir, unlisted(fs)) : node?.viewOf(logDir)
   const state = view?.stateOf(name)
   return state && keptStartOffset !== undefined
     ? { ...state, logStartOffset: keptStartOffset }
@@ -273,7 +273,7 @@ export function sideFilesOf({ fs, dir, node }: PartitionPath): SideFiles {
  * topic has taken the name, so that a reader never delivers records of both topics.
  */
 export function withTopicId(partition: PartitionPath): PartitionPath {
-  if (partition.denial !== undefined || partition.origin.isOverNetwork) return partition
+  if (partition.listingError !== undefined || partition.origin.isOverNetwork) return partition
   return { ...partition, topicId: sideFilesOf(partition).topicId }
 }
 
@@ -281,20 +281,20 @@ export function withTopicId(partition: PartitionPath): PartitionPath {
  * Returns the layout of the log directory that a partition directory is in, or would be created in.
  * Returns undefined outside a log directory.
  */
-export function nodeAround(
+export function nodeLayoutOf(
   fs: FileSystem,
   partitionDir: string,
   nodes: NodeLookup = nodeLookup(fs),
 ): NodeLayout | undefined {
-  const root = dataRootOf(fs, partitionDir)
-  return root === undefined ? undefined : nodes(root)
+  const logDir = logDirOf(fs, partitionDir)
+  return logDir === undefined ? undefined : nodes(logDir)
 }
 
 /**
  * Returns the base offset of the `.log` file that a path names. Throws NotAPartitionError for any
  * other file.
  */
-export function segmentOf({ name, shown }: FilePath): bigint {
+export function segmentOf({ name, displayPath }: FilePath): bigint {
   const segment = offsetOfFileName(name)
   if (name.endsWith(LOG_SUFFIX) && segment !== undefined) return segment
   const reason = name.endsWith(LOG_SUFFIX)
@@ -302,18 +302,18 @@ export function segmentOf({ name, shown }: FilePath): bigint {
     : name.includes(`${LOG_SUFFIX}.`)
       ? 'its name is neither OFFSET.log nor OFFSET.log.deleted'
       : 'it holds no records'
-  throw new NotAPartitionError(`${shown} is not a segment: ${reason}`, {
-    file: shown,
+  throw new NotAPartitionError(`${displayPath} is not a segment: ${reason}`, {
+    file: displayPath,
     hint: '"kafkats dump" prints such files',
   })
 }
 
 /** Returns the partition unchanged. Throws NotAPartitionError if it has no `.log` file. */
-export function needLog(partition: PartitionPath): PartitionPath {
+export function requireLog(partition: PartitionPath): PartitionPath {
   if (partition.hasLog) return partition
-  const { shown } = partition
-  throw new NotAPartitionError(`${shown} holds no segment`, {
-    file: shown,
+  const { displayPath } = partition
+  throw new NotAPartitionError(`${displayPath} holds no segment`, {
+    file: displayPath,
     hint: findGzipHint(partition) ?? HINT,
   })
 }
@@ -322,17 +322,17 @@ export function needLog(partition: PartitionPath): PartitionPath {
  * Words a hint on how to read a partition whose segments are all gzipped, in a place where files
  * are recognized only by name. Returns undefined for any other partition.
  */
-function findGzipHint({ fs, dir, shown, hasLog }: PartitionPath): string | undefined {
+function findGzipHint({ fs, dir, displayPath, hasLog }: PartitionPath): string | undefined {
   if (hasLog || !mayHold(namesIn(fs, dir), (name) => name.endsWith(`${LOG_SUFFIX}.gz`)))
     return undefined
-  const pattern = `${shellQuoted(shown)}/*.log.gz`
+  const pattern = `${shellQuoted(displayPath)}/*.log.gz`
   return `to read its gzipped segments, name them: ${pattern}; "gunzip ${pattern}" unpacks them in place`
 }
 
 /** A file or a directory. */
 interface Found {
   readonly absolute: string
-  readonly shown: string
+  readonly displayPath: string
   readonly isFile: boolean
 }
 
@@ -340,18 +340,19 @@ interface Found {
  * Finds the file or directory at a path. Symbolic links are followed, and names get the letter case
  * in which they are stored. Throws NotAPartitionError.
  */
-export function follow(fs: FileSystem, typed: string): Found {
+export function followPath(fs: FileSystem, typed: string): Found {
   const path = inStoredCase(typed)
   const absolute = resolve(path)
   const stat = fs.stat(absolute)
   if (stat === undefined) {
     const log = namedLog(fs, path)
-    if (log !== undefined) return { absolute: resolve(log), shown: shownOn(fs, log), isFile: true }
+    if (log !== undefined)
+      return { absolute: resolve(log), displayPath: toDisplayText(fs, log), isFile: true }
     const hint = topicHint(fs, path) ?? HINT
     throw new MissingPathError(`${path}: no such file or directory`, { file: path, hint })
   }
   if (stat.isSymbolicLink) return followLink(fs, path, absolute)
-  if (stat.isFile || stat.isDirectory) return { absolute, shown: path, isFile: stat.isFile }
+  if (stat.isFile || stat.isDirectory) return { absolute, displayPath: path, isFile: stat.isFile }
   throw missing(path, 'neither a directory nor a regular file')
 }
 
@@ -374,14 +375,14 @@ function followLink(fs: FileSystem, path: string, link: string): Found {
     throw missing(path, 'a symbolic link whose target does not exist')
   }
   const stat = fs.stat(real)
-  if (stat?.isFile === true) return { absolute: real, shown: real, isFile: true }
+  if (stat?.isFile === true) return { absolute: real, displayPath: real, isFile: true }
   if (stat?.isDirectory !== true) throw missing(path, 'neither a directory nor a regular file')
-  const isNamed = parsePartitionFolder(basename(link)) !== undefined
+  const isNamed = parsePartitionDir(basename(link)) !== undefined
   const keepsName =
-    dataRootOf(fs, link) !== undefined || (isNamed && dataRootOf(fs, real) === undefined)
+    logDirOf(fs, link) !== undefined || (isNamed && logDirOf(fs, real) === undefined)
   return keepsName
-    ? { absolute: link, shown: path, isFile: false }
-    : { absolute: real, shown: real, isFile: false }
+    ? { absolute: link, displayPath: path, isFile: false }
+    : { absolute: real, displayPath: real, isFile: false }
 }
 
 function missing(path: string, what: string): NotAPartitionError {
@@ -397,11 +398,11 @@ function topicHint(fs: FileSystem, path: string): string | undefined {
   return `that is a topic: name its partition directories, as in ${shellQuoted(path)}-*`
 }
 
-function filePath(fs: FileSystem, { absolute, shown }: Found, nodes: NodeLookup): FilePath {
+function filePath(fs: FileSystem, { absolute, displayPath }: Found, nodes: NodeLookup): FilePath {
   const dir = dirname(absolute)
   const name = basename(absolute)
-  const partition = partitionPath(fs, dir, dirname(shown), nodes(dirname(dir)))
-  return { kind: 'file', path: absolute, shown, name, partition }
+  const partition = partitionPath(fs, dir, dirname(displayPath), nodes(dirname(dir)))
+  return { kind: 'file', path: absolute, displayPath, name, partition }
 }
 
 interface KnownOfPartition {
@@ -425,16 +426,16 @@ interface KnownOfPartition {
 export function partitionPath(
   fs: FileSystem,
   dir: string,
-  shown: string,
-  ofRoot: NodeLayout = new NodeLayout([dirname(dir)], { fs }),
+  displayPath: string,
+  logDirLayout: NodeLayout = new NodeLayout([dirname(dir)], { fs }),
   { names, wasListed = false, namedPaths = [] }: KnownOfPartition = {},
 ): PartitionPath {
   const name = basename(dir)
-  const folder = parsePartitionFolder(name)
+  const parsedName = parsePartitionDir(name)
   const parent = dirname(dir)
-  const root =
-    ofRoot.viewOf(parent).isDataRoot && belongsToRoot(fs, parent, name) ? parent : undefined
-  const node = root === undefined ? undefined : ofRoot
+  const logDir =
+    logDirLayout.viewOf(parent).isLogDir && belongsToLogDir(fs, parent, name) ? parent : undefined
+  const node = logDir === undefined ? undefined : logDirLayout
   let listed = names && listedIn(fs, dir, names)
   const list = (): Listed => {
     const found = listedIn(fs, dir, namesIn(fs, dir))
@@ -443,11 +444,11 @@ export function partitionPath(
   return {
     kind: 'partition',
     ...logPlace({ fs, dir, node }),
-    shown: shownOn(fs, shown),
+    displayPath: toDisplayText(fs, displayPath),
     name,
-    topic: folder?.topic ?? name,
-    partition: folder?.partition ?? -1,
-    root,
+    topic: parsedName?.topic ?? name,
+    partition: parsedName?.partition ?? -1,
+    logDir,
     namedPaths,
     get hasLog() {
       return (listed ??= list()).hasLog
@@ -458,22 +459,22 @@ export function partitionPath(
     get otherNames() {
       return (listed ??= list()).otherNames
     },
-    get denial() {
-      return (listed ??= list()).denial
+    get listingError() {
+      return (listed ??= list()).listingError
     },
   }
 }
 
-type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'denial'>
+type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'listingError'>
 
 function listedIn(fs: FileSystem, dir: string, names: ReturnType<typeof namesIn>): Listed {
   if (names instanceof StorageIoError)
-    return { hasLog: true, logNames: [], otherNames: [], denial: names }
+    return { hasLog: true, logNames: [], otherNames: [], listingError: names }
   return {
     hasLog: names.some((name) => isSegmentFile(fs, dir, name)),
     logNames: logNamesIn(names),
-    otherNames: names.filter((name) => !OF_SEGMENT.test(name)),
-    denial: undefined,
+    otherNames: names.filter((name) => !SEGMENT_FILE_NAME.test(name)),
+    listingError: undefined,
   }
 }
 
@@ -492,10 +493,10 @@ function mayHold(names: ReturnType<typeof namesIn>, isWanted: (name: string) => 
   return names instanceof StorageIoError || names.some(isWanted)
 }
 
-function holdsFiles(fs: FileSystem, root: string, name: string): boolean {
-  const dir = join(root, name)
+function holdsFiles(fs: FileSystem, logDir: string, name: string): boolean {
+  const dir = join(logDir, name)
   return (
-    parsePartitionFolder(name) !== undefined &&
+    parsePartitionDir(name) !== undefined &&
     isFolder(fs, dir) &&
     mayHold(
       namesIn(fs, dir),

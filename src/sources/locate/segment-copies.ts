@@ -4,8 +4,8 @@ import { countUpTo } from '../../base/collections/count-while.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { offsetOfFileName } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
-import type { Likeness } from './log-likeness.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
+import type { LogLikeness } from './log-likeness.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
 /**
@@ -17,7 +17,7 @@ import type { PartitionPath } from './resolve-path.ts'
 export function isCopyOfSegment(
   { fs, dir, logNames }: PartitionPath,
   name: string,
-  likeness: Likeness,
+  likeness: LogLikeness,
 ): boolean {
   const sizeOf = (log: string): number => fs.stat(join(dir, log))?.size ?? 0
   if (likeness.kind !== 'segment') {
@@ -31,7 +31,7 @@ export function isCopyOfSegment(
   const log = logNames[countUpTo(bases, offset) - 1]
   if (log === undefined) return false
   let position = 0
-  for (const batch of believedHeaders(fs, join(dir, log))) {
+  for (const batch of uncheckedHeaders(fs, join(dir, log))) {
     if (batch.lastOffset >= offset) break
     position += batch.sizeInBytes
   }

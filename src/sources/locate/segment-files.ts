@@ -19,8 +19,8 @@ import {
 import { currentPartitions, resolvePath } from './resolve-path.ts'
 
 /** The paths of the files of one segment; each may be absent. */
-export interface SegmentFiles {
-  readonly folder: string
+export interface SegmentPaths {
+  readonly partitionDir: string
   readonly baseOffset: bigint
   /**
    * The suffix that all four files have after their usual names, such as `.swap`. It is empty for
@@ -41,19 +41,19 @@ const SEGMENT_KINDS: readonly PartitionFileKind[] = [
 ]
 
 /** The paths of a segment's files, which need not exist. */
-export function segmentFiles(
-  folder: string,
+export function segmentPaths(
+  partitionDir: string,
   baseOffset: bigint,
   suffix: FileSuffix = '',
-): SegmentFiles {
+): SegmentPaths {
   return {
-    folder,
+    partitionDir,
     baseOffset,
     suffix,
-    log: join(folder, logFileName(baseOffset, suffix)),
-    offsetIndex: join(folder, offsetIndexFileName(baseOffset, suffix)),
-    timeIndex: join(folder, timeIndexFileName(baseOffset, suffix)),
-    txnIndex: join(folder, txnIndexFileName(baseOffset, suffix)),
+    log: join(partitionDir, logFileName(baseOffset, suffix)),
+    offsetIndex: join(partitionDir, offsetIndexFileName(baseOffset, suffix)),
+    timeIndex: join(partitionDir, timeIndexFileName(baseOffset, suffix)),
+    txnIndex: join(partitionDir, txnIndexFileName(baseOffset, suffix)),
   }
 }
 
@@ -65,22 +65,22 @@ export function segmentFiles(
  * Throws NotAPartitionError for any other path, for a directory without segments, and for a file
  * that belongs to no segment.
  */
-export function findSegments(fs: FileSystem, path: string): SegmentFiles[] {
+export function findSegments(fs: FileSystem, path: string): SegmentPaths[] {
   const named = segmentByOffset(fs, path)
   if (named !== undefined) return [named]
   const found = resolvePath(path, fs)
   if (found.kind === 'file') {
     const parsed = parseFileName(found.name)
     if (parsed?.baseOffset !== undefined && SEGMENT_KINDS.includes(parsed.kind)) {
-      return [segmentFiles(dirname(found.shown), parsed.baseOffset, parsed.suffix)]
+      return [segmentPaths(dirname(found.displayPath), parsed.baseOffset, parsed.suffix)]
     }
     throw new NotAPartitionError(`${path} is not a file of a segment`, {
       file: path,
       hint: 'give a .log, .index, .timeindex or .txnindex that is named by its base offset, or a directory',
     })
   }
-  const folders = found.kind === 'partition' ? [found] : currentPartitions(found)
-  const segments = folders.flatMap(({ shown }) => segmentsIn(fs, shown))
+  const partitions = found.kind === 'partition' ? [found] : currentPartitions(found)
+  const segments = partitions.flatMap(({ displayPath }) => segmentPathsIn(fs, displayPath))
   if (segments.length > 0) return segments
   throw new NotAPartitionError(`${path} has no segments`, { file: path })
 }
@@ -89,10 +89,10 @@ export function findSegments(fs: FileSystem, path: string): SegmentFiles[] {
  * Resolves a path of the form DIR/BASE-OFFSET. Returns undefined for any other path, and throws
  * NotAPartitionError if there is no such segment.
  */
-function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined {
+function segmentByOffset(fs: FileSystem, path: string): SegmentPaths | undefined {
   const name = basename(path)
   if (!/^\d{1,20}$/.test(name) || fs.exists(path)) return undefined
-  const segment = segmentFiles(dirname(path), BigInt(name))
+  const segment = segmentPaths(dirname(path), BigInt(name))
   if (fs.exists(segment.log) || fs.exists(segment.offsetIndex)) return segment
   throw new NotAPartitionError(`there is no segment ${path}`, {
     file: path,
@@ -101,23 +101,23 @@ function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined
 }
 
 /** Returns the segments of a partition directory, including those that have only indexes. */
-export function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
-  const view = SwapView.over(fs, folder)
+export function segmentPathsIn(fs: FileSystem, partitionDir: string): SegmentPaths[] {
+  const view = SwapView.over(fs, partitionDir)
   const bases = new Set<bigint>()
-  for (const name of view.list(folder)) {
+  for (const name of view.list(partitionDir)) {
     const parsed = parseFileName(name)
     if (parsed?.baseOffset === undefined || parsed.suffix !== '') continue
     if (SEGMENT_KINDS.includes(parsed.kind)) bases.add(parsed.baseOffset)
   }
   return [...bases].map((base) => {
-    const files = segmentFiles(folder, base)
+    const files = segmentPaths(partitionDir, base)
     const isSwapped = view.exists(files.log) && !fs.exists(files.log)
-    return isSwapped ? segmentFiles(folder, base, SWAP_SUFFIX) : files
+    return isSwapped ? segmentPaths(partitionDir, base, SWAP_SUFFIX) : files
   })
 }
 
 /** Returns the same segment with `spell` applied to the path of each file. */
-export function mapPaths(files: SegmentFiles, spell: (path: string) => string): SegmentFiles {
+export function mapPaths(files: SegmentPaths, spell: (path: string) => string): SegmentPaths {
   return {
     ...files,
     log: spell(files.log),

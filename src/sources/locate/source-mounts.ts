@@ -10,7 +10,7 @@ export interface SourceMounts extends Mounts {
    * Converts the internal paths in a path or a sentence to the form that the user gave, such as the
    * URL of a bucket.
    */
-  shown(text: string): string
+  toDisplayText(text: string): string
   /**
    * Returns the error for a named file whose content has shown that it cannot be used, or undefined
    * for any other path.

@@ -11,30 +11,30 @@
 import { dirname, resolve } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { byTopic, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
   type FileSystem,
   inStoredCase,
-  type OtherWork,
+  type UnrelatedJournalTest,
   parseFileName,
   type TopicPartition,
-  topicsOfWork,
+  topicsOfJournal,
 } from '../../storage/index.ts'
 import { findGonePartition, lostPartitions } from '../losses/lost-partitions.ts'
 import { mountsOf, type SourceMounts } from './source-mounts.ts'
-import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
+import { groupByNode, requireResolvedLogDir, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
-  type DataRootPath,
+  type LogDirPath,
   type FilePath,
   logBytesOf,
-  needLog,
+  requireLog,
   type PartitionPath,
   type ResolvedPath,
   resolvePath,
   segmentOf,
-  shownOn,
+  toDisplayText,
   withTopicId,
 } from './resolve-path.ts'
 import { lostLogErrors } from '../losses/loss-report.ts'
@@ -47,15 +47,15 @@ import {
   otherReplicasHint,
   repeatNotes,
 } from './replica-notes.ts'
-import { type PartitionReplicas, takenPath } from './replicas.ts'
+import { type PartitionReplicas, pathToRead } from './replicas.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { shortList } from '../../base/text/short-list.ts'
 import { untilNoneMoves } from './live-partition.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
-import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
-import { findPassedOver, type PassedOver } from './passed-over.ts'
-import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
+import { archiveGuessNotes, dirGuessNotes } from './join-guesses.ts'
+import { findSkippedEntries, type SkippedEntry } from './passed-over.ts'
+import { skippedEntryNotes, type ProposedCommand } from './passed-over-note.ts'
 import { TopicSelection } from './topic-selection.ts'
 import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
 import { type NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -170,13 +170,13 @@ export class Source implements TopicChoice {
    */
   #hasOtherWork = false
   #named: readonly ResolvedPath[] | undefined
-  #shownDirs: ReadonlyMap<string, string> | undefined
+  #displayDirs: ReadonlyMap<string, string> | undefined
   #knownPartitions: readonly TopicPartition[] | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
   #segments: NamedSegments | undefined
   readonly #noted = new Set<string>()
-  #passedOver: readonly PassedOver[] | undefined
+  #skippedEntries: readonly SkippedEntry[] | undefined
   /** The absolute paths of the skipped entries that have already been reported. */
   readonly #notedPaths = new Set<string>()
 
@@ -211,14 +211,14 @@ export class Source implements TopicChoice {
   /** Whether a partition is among the chosen ones. */
   readonly chooses = ({ topic, partition }: TopicPartition): boolean =>
     partition === (this.partition ?? partition) &&
-    (this.topics?.has(topic) ?? !(this.#skipsInternal && isKafkasOwn(topic)))
+    (this.topics?.has(topic) ?? !(this.#skipsInternal && isKafkaInternalTopic(topic)))
 
   /**
    * Whether the unfinished write that a journal records concerns only topics that are not chosen,
    * so that it can be ignored.
    */
-  readonly #isOtherWork: OtherWork = (work) => {
-    const [given, topics] = [this.#givenTopics, topicsOfWork(work)]
+  readonly #isOtherWork: UnrelatedJournalTest = (work) => {
+    const [given, topics] = [this.#givenTopics, topicsOfJournal(work)]
     // A damaged journal names no topic, and may concern any of them.
     if (given?.hasExpressions !== false || topics.length === 0) return false
     if (topics.some((topic) => given.has(topic))) return false
@@ -277,7 +277,7 @@ export class Source implements TopicChoice {
    */
   get chosenPaths(): readonly string[] {
     if (this.topics === undefined && !this.#hasCluster()) return this.paths
-    return this.chosenTargets.map(({ shown }) => shown)
+    return this.chosenTargets.map(({ displayPath }) => displayPath)
   }
 
   /**
@@ -294,7 +294,7 @@ export class Source implements TopicChoice {
   /** The clusters of which the log directories of several nodes are named. */
   get clusters(): readonly ClusterPaths[] {
     return (this.#clusters ??= groupByCluster(this.named, this.fs).map(
-      (roots) => new ClusterPaths(roots, this.fs),
+      (logDirs) => new ClusterPaths(logDirs, this.fs),
     ))
   }
 
@@ -313,13 +313,13 @@ export class Source implements TopicChoice {
    */
   get layouts(): ReadonlyMap<string, ClusterPaths['layout']> {
     return new Map(
-      this.clusters.flatMap(({ roots, layout }) => roots.map(({ dir }) => [dir, layout])),
+      this.clusters.flatMap(({ logDirs, layout }) => logDirs.map(({ dir }) => [dir, layout])),
     )
   }
 
   clusterOf(found: ResolvedPath): ClusterPaths | undefined {
     if (found.kind !== 'data-root') return undefined
-    return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
+    return this.clusters.find(({ logDirs }) => logDirs.some(({ dir }) => dir === found.dir))
   }
 
   /**
@@ -329,7 +329,7 @@ export class Source implements TopicChoice {
   choosingCluster({ dir }: PartitionPath): ClusterPaths | undefined {
     if (this.allReplicas || this.named.some((it) => it.kind === 'partition' && it.dir === dir))
       return undefined
-    return this.clusters.find(({ roots }) => roots.some((each) => each.dir === dirname(dir)))
+    return this.clusters.find(({ logDirs }) => logDirs.some((each) => each.dir === dirname(dir)))
   }
 
   /**
@@ -362,9 +362,9 @@ export class Source implements TopicChoice {
       })
       return { ...found, partitions }
     })
-    const roots = best.filter((found) => found.kind === 'data-root')
-    if (!allReplicas && roots.length > 1)
-      this.#noteOnce(repeatNotes(roots.flatMap(currentPartitions)))
+    const logDirs = best.filter((found) => found.kind === 'data-root')
+    if (!allReplicas && logDirs.length > 1)
+      this.#noteOnce(repeatNotes(logDirs.flatMap(currentPartitions)))
     return best
   }
 
@@ -446,10 +446,10 @@ export class Source implements TopicChoice {
     const taken = new Set<JoinedLog>()
     const partitions = this.best().flatMap((found) => {
       if (found.kind !== 'file') return withLogs(found)
-      const { name, shown, partition } = found
+      const { name, displayPath, partition } = found
       if (parseFileName(name) === undefined) {
-        throw new NotAPartitionError(`${shown} is not a file of a partition`, {
-          file: shown,
+        throw new NotAPartitionError(`${displayPath} is not a file of a partition`, {
+          file: displayPath,
           hint: 'name the partition directory',
         })
       }
@@ -471,7 +471,7 @@ export class Source implements TopicChoice {
   node(): NodePaths {
     const { cluster } = this
     if (cluster === undefined) {
-      this.#refuseStranger()
+      this.#refuseOtherCluster()
       return (this.#node ??= nodeOf(this.named, this.fs))
     }
     this.#noteChoice(cluster)
@@ -492,7 +492,7 @@ export class Source implements TopicChoice {
    */
   replicaHint({ file }: KafkatsError): string | undefined {
     if (file === undefined || this.allReplicas) return undefined
-    const found = this.#clusters?.flatMap((cluster) => cluster.replicasAround(file) ?? [])[0]
+    const found = this.#clusters?.flatMap((cluster) => cluster.replicasAt(file) ?? [])[0]
     return found && otherReplicasHint(found, this.mounts === undefined)
   }
 
@@ -530,29 +530,33 @@ export class Source implements TopicChoice {
 
   /** {@link node} with only the chosen partitions. */
   chosenNode(): NodePaths {
-    const roots = new Map(this.chosen.map(needDataRoot).map((root) => [root.dir, root]))
+    const logDirs = new Map(
+      this.chosen.map(requireResolvedLogDir).map((logDir) => [logDir.dir, logDir]),
+    )
     const { cluster } = this
     if (cluster !== undefined) return cluster.asNode(this.#bestIn(cluster))
-    return { node: this.node().node, roots: [...roots.values()] }
+    return { node: this.node().node, logDirs: [...logDirs.values()] }
   }
 
   /** Converts a path, or a sentence that contains paths, to the form that the user would write. */
-  shown(text: string): string {
-    return shownOn(this.fs, text)
+  toDisplayText(text: string): string {
+    return toDisplayText(this.fs, text)
   }
 
   /**
    * Returns the directory of a named partition as the user wrote it. Any other path is returned
    * unchanged.
    */
-  protected shownDir(dir: string): string {
+  protected displayDir(dir: string): string {
     if (this.#named === undefined) return dir
-    this.#shownDirs ??= new Map(this.#named.flatMap(partitionsAt).map((it) => [it.dir, it.shown]))
-    return this.#shownDirs.get(dir) ?? dir
+    this.#displayDirs ??= new Map(
+      this.#named.flatMap(partitionsAt).map((it) => [it.dir, it.displayPath]),
+    )
+    return this.#displayDirs.get(dir) ?? dir
   }
 
   note(text: string): void {
-    this.#onNote?.(this.shown(text))
+    this.#onNote?.(this.toDisplayText(text))
   }
 
   /**
@@ -560,42 +564,42 @@ export class Source implements TopicChoice {
    * its files.
    */
   noteWhole(partition: PartitionPath): void {
-    const { shown } = partition
-    const text = `this command works on the whole partition ${shown}, and not on one of its files`
-    if (partition.origin.looseFile !== undefined || this.#noted.has(text)) return
+    const { displayPath } = partition
+    const text = `this command works on the whole partition ${displayPath}, and not on one of its files`
+    if (partition.origin.standaloneFile !== undefined || this.#noted.has(text)) return
     this.#noteOnce([text])
-    this.#notePassedOver(findPassedOver(this, [partition]))
+    this.#noteSkippedEntries(findSkippedEntries(this, [partition]))
   }
 
   /**
    * The files and directories inside the named directories that look like logs, but are not read
    * (sources/locate/passed-over.ts).
    */
-  get passedOver(): readonly PassedOver[] {
-    return (this.#passedOver ??= findPassedOver(this, this.wholePartitions()))
+  get skippedEntries(): readonly SkippedEntry[] {
+    return (this.#skippedEntries ??= findSkippedEntries(this, this.wholePartitions()))
   }
 
   /**
    * Emits the notes on {@link skippedEntries}, and on guesses about which files form one log.
    * @param options.except the paths that the caller reports on its own
    */
-  notePassedOver({
+  noteSkippedEntries({
     command,
     except = [],
   }: {
-    readonly command?: TakingCommand | undefined
+    readonly command?: ProposedCommand | undefined
     readonly except?: readonly string[]
   } = {}): void {
     if (this.#onNote === undefined) return
     // The links in an archive were already reported when it was opened.
     for (const path of [...except, ...(this.mounts?.links ?? [])])
       this.#notedPaths.add(resolve(path))
-    this.#notePassedOver(this.passedOver, command)
+    this.#noteSkippedEntries(this.skippedEntries, command)
     const chosen = this.named.filter(
       (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,
     )
     const ofArchives = this.mounts === undefined ? [] : archiveGuessNotes(chosen)
-    this.#noteOnce([...folderGuessNotes(chosen), ...ofArchives])
+    this.#noteOnce([...dirGuessNotes(chosen), ...ofArchives])
   }
 
   /** The omissions for the partitions whose whole log is gone. Many share one. */
@@ -628,8 +632,8 @@ export class Source implements TopicChoice {
    * cluster.
    */
   nodeLayouts(): readonly NodeLayout[] {
-    const roots = this.named.filter((found) => found.kind === 'data-root')
-    const alone = roots.filter((root) => this.clusterOf(root) === undefined)
+    const logDirs = this.named.filter((found) => found.kind === 'data-root')
+    const alone = logDirs.filter((logDir) => this.clusterOf(logDir) === undefined)
     return groupByNode(alone, this.fs)
       .map(({ node }) => node)
       .concat(this.clusters.map(({ layout }) => layout))
@@ -653,10 +657,10 @@ export class Source implements TopicChoice {
       .flatMap((found) => this.#chosenAt(found))
   }
 
-  #notePassedOver(all: readonly PassedOver[], command?: TakingCommand): void {
+  #noteSkippedEntries(all: readonly SkippedEntry[], command?: ProposedCommand): void {
     const found = all.filter(({ path }) => !this.#notedPaths.has(resolve(path)))
     for (const { path } of found) this.#notedPaths.add(resolve(path))
-    this.#noteAll(passedOverNotes(this.fs, found, command))
+    this.#noteAll(skippedEntryNotes(this.fs, found, command))
   }
 
   #namedSegments(): NamedSegments {
@@ -664,9 +668,12 @@ export class Source implements TopicChoice {
       const paths = this.chosen.filter((found) => found.kind === 'file')
       const logs = paths.length < 2 ? [] : paths.filter(isSegment)
       // A directory is listed once for all its files.
-      const partitions = new Map(logs.map(({ partition }) => [partition.shown, partition]))
+      const partitions = new Map(logs.map(({ partition }) => [partition.displayPath, partition]))
       const fileOf = (found: FilePath): SegmentFile =>
-        logOfFile({ ...found, partition: partitions.get(found.partition.shown) ?? found.partition })
+        logOfFile({
+          ...found,
+          partition: partitions.get(found.partition.displayPath) ?? found.partition,
+        })
       const files = new Map(logs.map((found) => [found, fileOf(found)]))
       this.#segments = { files, ...joinFiles(this.fs, [...files.values()]) }
       this.#noteAll(this.#segments.notes)
@@ -693,13 +700,15 @@ export class Source implements TopicChoice {
     return bestEffort(() => this.clusters.length > 0) === true
   }
 
-  #refuseStranger(): void {
+  #refuseOtherCluster(): void {
     const [cluster] = this.clusters
-    const other = this.named.map(needDataRoot).find((root) => this.clusterOf(root) !== cluster)
+    const other = this.named
+      .map(requireResolvedLogDir)
+      .find((logDir) => this.clusterOf(logDir) !== cluster)
     if (cluster === undefined || other === undefined) return
     throw new InvalidArgumentError(
-      `${cluster.roots[0]?.shown} and ${other.shown} are not log directories of one cluster`,
-      { file: other.shown, hint: 'run the command once for each cluster' },
+      `${cluster.logDirs[0]?.displayPath} and ${other.displayPath} are not log directories of one cluster`,
+      { file: other.displayPath, hint: 'run the command once for each cluster' },
     )
   }
 
@@ -720,7 +729,7 @@ export class Source implements TopicChoice {
   #takenOf(cluster: ClusterPaths, all: readonly PartitionReplicas[]): readonly PartitionPath[] {
     if (this.allReplicas) return all.flatMap(({ best }) => best?.path ?? [])
     return all.flatMap((each) =>
-      each.best === undefined || this.#leavesOut(cluster, each) ? [] : takenPath(each.best),
+      each.best === undefined || this.#leavesOut(cluster, each) ? [] : pathToRead(each.best),
     )
   }
 
@@ -793,7 +802,9 @@ export class Source implements TopicChoice {
    */
   #reportInternal(logs: readonly NamedLog[]): void {
     if (logs.length === 0 && this.lostLogs().length === 0) {
-      const internal = this.named.flatMap(partitionsAt).find(({ topic }) => isKafkasOwn(topic))
+      const internal = this.named
+        .flatMap(partitionsAt)
+        .find(({ topic }) => isKafkaInternalTopic(topic))
       throw new InvalidArgumentError(`${this.paths.join(', ')} has no records of a user's topic`, {
         hint: internal && `an internal topic is read by its name: --topic ${internal.topic}`,
       })
@@ -928,18 +939,18 @@ function logOfFile(file: FilePath): SegmentFile {
     : { partition: file.partition, segment: segmentOf(file) }
 }
 
-function withFreeLogs(root: DataRootPath, named: readonly ResolvedPath[]): DataRootPath {
-  const free = freeLogsOf(root, named)
+function withFreeLogs(logDir: LogDirPath, named: readonly ResolvedPath[]): LogDirPath {
+  const free = freeLogsOf(logDir, named)
   const taken = new Set(free.map(({ name }) => name))
-  const otherNames = root.otherNames.filter((name) => !taken.has(name))
-  return { ...root, partitions: [...root.partitions, ...free], otherNames }
+  const otherNames = logDir.otherNames.filter((name) => !taken.has(name))
+  return { ...logDir, partitions: [...logDir.partitions, ...free], otherNames }
 }
 
 /**
  * Returns the partitions at a path that have a log. A partition that is named directly must have
  * one, or NotAPartitionError is thrown.
  */
-function withLogs(found: PartitionPath | DataRootPath): readonly PartitionPath[] {
-  if (found.kind === 'partition') return [needLog(found)]
+function withLogs(found: PartitionPath | LogDirPath): readonly PartitionPath[] {
+  if (found.kind === 'partition') return [requireLog(found)]
   return currentPartitions(found).filter(({ hasLog }) => hasLog)
 }

@@ -14,24 +14,24 @@ import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import {
   replacedTopicsIn,
-  setAsideIn,
-  setAsideNotes,
+  retiredRecordsIn,
+  retiredRecordsNotes,
 } from '../../internal-topics/placement/mirror-directory.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { isLogInUse, type TopicPartition } from '../../storage/index.ts'
 import { type Omission, readOrOmit } from '../omission.ts'
-import { damageNotes } from './damage-notes.ts'
+import { damagedSideFileNotes } from './damage-notes.ts'
 import {
-  elsewhere,
-  type Reading,
+  elsewhereOmissions,
+  type ReadScope,
   remoteOmissions,
-  unreadIn,
+  skippedWithRecords,
   unreadOmissions,
-  wholeIn,
+  wholePartitionsIn,
 } from './elsewhere.ts'
 import { lostLogs } from '../losses/loss-report.ts'
-import type { PartitionFilter } from '../losses/lost-partitions.ts'
+import type { TopicPartitionFilter } from '../losses/lost-partitions.ts'
 import {
   gapOmissions,
   mirrorGapNotes,
@@ -39,31 +39,31 @@ import {
   unplacedGapNotes,
 } from '../losses/mirror-omissions.ts'
 import type { NodePaths } from './nodes.ts'
-import type { TakingCommand } from './passed-over-note.ts'
+import type { ProposedCommand } from './passed-over-note.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
 /** Selects the absent partitions without which a command's answer is incomplete. */
-export interface Need {
+export interface PartitionNeed {
   readonly isNeeded: (absent: AbsentPartition) => boolean
   /**
    * The same test for a partition whose absence only a gap in the partition numbers shows, because
    * there is no metadata log.
    */
-  readonly isNumbered?: PartitionFilter
+  readonly isNumbered?: TopicPartitionFilter
   /** The last part of the hint, which overrides {@link ReadScope.otherwise}. */
   readonly otherwise?: string
 }
 
-export interface SurveyOptions extends Reading {
+export interface SurveyOptions extends ReadScope {
   /** The partitions that the command creates if they are absent. */
   readonly created?: readonly PartitionPath[]
   /**
    * The absent partitions that count as omissions. By default those are the chosen partitions of
    * the named nodes, and not those of other brokers.
    */
-  readonly needs?: readonly Need[]
+  readonly needs?: readonly PartitionNeed[]
   /**
    * Whether each named broker's own replica is needed, so that the replica on another broker cannot
    * stand in for it.
@@ -97,7 +97,7 @@ const metadataFiles: Finder = ({ named, fs }) =>
 
 /** Notes the damaged side files of the other logs. */
 const sideFiles: Finder = ({ named, topics, chooses }) =>
-  damageNotes(
+  damagedSideFileNotes(
     named.flatMap((found) => {
       if (found.kind === 'data-root') return found.partitions.filter(chooses)
       // An internal partition that is named by itself is read without being chosen.
@@ -120,14 +120,14 @@ const gapsAlone: Finder = (source) =>
 /**
  * Notes the retired copies of topics that the named mirrors keep outside their current partitions.
  */
-const setAside: Finder = ({ fs, named, topics }, survey) =>
+const retiredCopies: Finder = ({ fs, named, topics }, survey) =>
   named.flatMap((found) => {
     if (found.kind !== 'data-root') return []
     const isWanted = (topic: string): boolean => topics?.has(topic) ?? true
     const { takesEarlier = false } = survey
-    const all = bestEffort(() => setAsideIn(fs, found, isWanted, takesEarlier)) ?? []
+    const all = bestEffort(() => retiredRecordsIn(fs, found, isWanted, takesEarlier)) ?? []
     const inFull = all.slice(0, survey.copiesInFull).map(({ text }) => text)
-    return [...inFull, ...setAsideNotes(found.shown, all.slice(inFull.length))]
+    return [...inFull, ...retiredRecordsNotes(found.displayPath, all.slice(inFull.length))]
   })
 
 /**
@@ -138,7 +138,7 @@ const absentPartitions: Finder = (source, survey) => {
   const { named, chooses } = source
   const { isWhole, created = [] } = survey
   const layouts = source.nodeLayouts()
-  const here = new Set([...wholeIn(named), ...created].map(({ name }) => name))
+  const here = new Set([...wholePartitionsIn(named), ...created].map(({ name }) => name))
   const absent = layouts
     .flatMap((it) => it.absentPartitions())
     .filter(({ name }) => !here.has(name))
@@ -148,7 +148,7 @@ const absentPartitions: Finder = (source, survey) => {
     const needed = candidates.filter((each) => !omitted.has(each.name) && need.isNeeded(each))
     for (const { name } of needed) omitted.add(name)
     const gaps = need.isNumbered ? numberGaps(source, need.isNumbered, layouts) : []
-    return elsewhere([...absenceNotes(needed), ...gaps], absenceHint(source, needed), {
+    return elsewhereOmissions([...absenceNotes(needed), ...gaps], absenceHint(source, needed), {
       ...survey,
       ...need,
     })
@@ -157,7 +157,7 @@ const absentPartitions: Finder = (source, survey) => {
     ...omissions,
     ...absenceNotes(distinct(absent).filter((each) => chooses(each) && !omitted.has(each.name))),
     ...(omissions.length > 0 ? [] : numberGaps(source, chooses, layouts, created)),
-    ...setAside(source, survey),
+    ...retiredCopies(source, survey),
   ]
 }
 
@@ -166,7 +166,7 @@ const absentPartitions: Finder = (source, survey) => {
  * complete, each reader notes those in its own range.
  */
 const neededOffsets: Finder = (source, survey) =>
-  survey.isWhole ? remoteOmissions(survey.read ?? wholeIn(source.best()), survey) : []
+  survey.isWhole ? remoteOmissions(survey.read ?? wholePartitionsIn(source.best()), survey) : []
 
 /**
  * Finds the offsets that are only in tiered storage, for a command that has no record reader to
@@ -175,7 +175,10 @@ const neededOffsets: Finder = (source, survey) =>
 const remoteOffsets: Finder = (source, survey) => {
   const needed = neededOffsets(source, survey)
   if (needed.length > 0) return needed
-  return remoteNotes(wholeIn(source.allReplicas ? source.chosen : source.best()), 'are left out')
+  return remoteNotes(
+    wholePartitionsIn(source.allReplicas ? source.chosen : source.best()),
+    'are left out',
+  )
 }
 
 /**
@@ -183,9 +186,11 @@ const remoteOffsets: Finder = (source, survey) => {
  * replaced them.
  */
 const replacedTopics: Finder = ({ fs, paths }) =>
-  paths.flatMap((shown) => {
-    const replaced = bestEffort(() => replacedTopicsIn(fs, { dir: resolve(shown), shown }))
-    return setAsideNotes(shown, replaced ?? [])
+  paths.flatMap((displayPath) => {
+    const replaced = bestEffort(() =>
+      replacedTopicsIn(fs, { dir: resolve(displayPath), displayPath }),
+    )
+    return retiredRecordsNotes(displayPath, replaced ?? [])
   })
 
 /**
@@ -226,7 +231,7 @@ interface Use {
   readonly needsPartitionNames?: boolean
   readonly copiesInFull?: number
   /** The command that the note on skipped logs proposes. The default is `read`. */
-  readonly command?: TakingCommand
+  readonly command?: ProposedCommand
 }
 
 /** The survey for each way in which a command uses its source. */
@@ -283,7 +288,7 @@ const USES = {
   /**
    * The command is `info`, which gives the full details to which the notes of other commands refer.
    */
-  described: { finders: [setAside], copiesInFull: Infinity },
+  described: { finders: [retiredCopies], copiesInFull: Infinity },
   /** The command reads logs, and reports itself where the other partitions of a node are. */
   logs: { finders: [mirrorFacts] },
 } as const satisfies Record<string, Use>
@@ -305,9 +310,11 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
   const asked = { ...options, copiesInFull, isWhole: isWhole && !isExcused }
   const { add } = source.omissions
   const unread =
-    needsAllFiles && !isExcused ? (readOrOmit(add, () => unreadIn(source, options)) ?? []) : []
+    needsAllFiles && !isExcused
+      ? (readOrOmit(add, () => skippedWithRecords(source, options)) ?? [])
+      : []
   const except = [...unread.map(({ path }) => path), ...(options.taken ?? []).map(({ dir }) => dir)]
-  source.notePassedOver({ command, except })
+  source.noteSkippedEntries({ command, except })
   unreadOmissions(source, unread, { ...options, needsPartitionNames }, command).forEach(add)
   for (const find of finders)
     for (const found of readOrOmit(add, () => find(source, asked)) ?? [])
@@ -319,7 +326,7 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
  * Returns the node of a source, and emits the notes on the damaged side files of its metadata log
  * and its partitions.
  */
-export function notedNodeOf(source: Source): NodePaths {
+export function surveyedNodeOf(source: Source): NodePaths {
   const found = source.node()
   survey(source, 'metadata')
   return found
@@ -330,23 +337,23 @@ export function notedNodeOf(source: Source): NodePaths {
  * missing partitions of topics that are present. A copy of a log directory may have only some
  * topics, but must then have all the node's partitions of those topics.
  */
-function needOfNodes(source: Source): Need {
-  const roots = source.named.filter((found) => found.kind === 'data-root')
-  const topics = new Set(roots.flatMap(partitionsAt).map(({ topic }) => topic))
+function needOfNodes(source: Source): PartitionNeed {
+  const logDirs = source.named.filter((found) => found.kind === 'data-root')
+  const topics = new Set(logDirs.flatMap(partitionsAt).map(({ topic }) => topic))
   let lost: ReadonlySet<string> | undefined
   const isMissing = ({ name, topic }: AbsentPartition): boolean =>
     topics.has(topic) &&
     source.partition === undefined &&
     // A broker creates and deletes directories a moment apart from their metadata records.
-    !roots.some(({ dir }) => isLogInUse(source.fs, join(dir, name), dir)) &&
+    !logDirs.some(({ dir }) => isLogInUse(source.fs, join(dir, name), dir)) &&
     // A lost log is reported separately, after the records of the other partitions have been
     // delivered.
     !(lost ??= new Set(lostLogs(source, source.chooses).map(({ path }) => path.name))).has(name)
   return {
     isNeeded: (each) =>
       source.chooses(each) &&
-      (each.whereabouts.kind === 'other-directory' ||
-        (each.whereabouts.kind === 'missing' && isMissing(each))),
+      (each.location.kind === 'other-directory' ||
+        (each.location.kind === 'missing' && isMissing(each))),
   }
 }
 
@@ -361,12 +368,12 @@ function onOtherDisks(
   layouts: readonly NodeLayout[],
 ): readonly AbsentPartition[] {
   const standIns = named.filter(({ kind }) => !needsEveryReplica || kind !== 'data-root')
-  const here = new Set(wholeIn(standIns).map(({ name }) => name))
+  const here = new Set(wholePartitionsIn(standIns).map(({ name }) => name))
   const inClusters = clusters.flatMap(({ nodes, layout }) =>
     nodes.map(
-      ({ roots }) =>
+      ({ logDirs }) =>
         new NodeInCluster(
-          roots.map(({ dir }) => dir),
+          logDirs.map(({ dir }) => dir),
           layout,
         ),
     ),
@@ -374,7 +381,7 @@ function onOtherDisks(
   return [...layouts.filter((it) => !clusters.some(({ layout }) => layout === it)), ...inClusters]
     .filter((node) => node.hasOtherDirectories)
     .flatMap((node) => node.absentPartitions())
-    .filter(({ name, whereabouts }) => whereabouts.kind === 'other-directory' && !here.has(name))
+    .filter(({ name, location }) => location.kind === 'other-directory' && !here.has(name))
 }
 
 /**
@@ -383,7 +390,7 @@ function onOtherDisks(
  */
 function numberGaps(
   source: Source,
-  isWanted: PartitionFilter,
+  isWanted: TopicPartitionFilter,
   layouts: readonly NodeLayout[],
   created: readonly TopicPartition[] = [],
 ): readonly string[] {
@@ -396,7 +403,7 @@ function numberGaps(
 }
 
 function absenceHint({ paths }: Source, absent: readonly AbsentPartition[]): string {
-  const places = absent.map(({ whereabouts }) => whereabouts)
+  const places = absent.map(({ location }) => location)
   if (places.length > 0 && places.every(({ kind }) => kind === 'missing'))
     return `put ${places.length === 1 ? 'its directory' : 'their directories'} here too, or name the partitions that you want`
   if (!places.some(({ kind }) => kind === 'other-directory'))

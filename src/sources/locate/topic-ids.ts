@@ -9,11 +9,11 @@ import { CorruptCheckpointError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import {
   corruptionOf,
-  dataRootOf,
+  logDirOf,
   type FileSystem,
-  isCheckpointedFolder,
-  isLivePartitionFolder,
-  parsePartitionFolder,
+  isCheckpointedDir,
+  isLivePartitionDir,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   readPartitionMetadata,
   writePartitionMetadata,
@@ -24,7 +24,7 @@ import { advice, kafkats } from '../../base/text/advice.ts'
  * Looks up a topic's id outside the partition directories, such as in the metadata log of the log
  * directory. Returns undefined if the id is not known.
  */
-export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined
+export type TopicIdSource = (logDir: string | undefined, topic: string) => string | undefined
 
 /**
  * Words the hint for a `partition.metadata` that cannot be read, when nothing in the log directory
@@ -32,8 +32,8 @@ export type TopicIdSource = (root: string | undefined, topic: string) => string 
  *
  * @param displayPath the partition directory as the user named it
  */
-export function noTopicIdHint(shown: string): Advice {
-  return advice`${kafkats('reindex', { dirs: [shown], flags: ['--topic-id', 'ID'] })} rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
+export function noTopicIdHint(displayPath: string): Advice {
+  return advice`${kafkats('reindex', { dirs: [displayPath], flags: ['--topic-id', 'ID'] })} rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
 }
 
 /**
@@ -46,7 +46,7 @@ export function topicIdProblem(fs: FileSystem, dir: string): string | undefined 
     const reason = corruptionOf(fs, path, readPartitionMetadata)
     return reason === undefined ? undefined : `it cannot be read (${reason})`
   }
-  const isNeeded = isLivePartitionFolder(basename(dir)) && dataRootOf(fs, dir) !== undefined
+  const isNeeded = isLivePartitionDir(basename(dir)) && logDirOf(fs, dir) !== undefined
   return isNeeded ? 'it is missing' : undefined
 }
 
@@ -61,9 +61,9 @@ export function knownTopicId(
   topicIdOf: TopicIdSource = () => undefined,
   siblings: Siblings = siblingsOn(fs),
 ): string | undefined {
-  const topic = parsePartitionFolder(basename(dir))?.topic
+  const topic = parsePartitionDir(basename(dir))?.topic
   if (topic === undefined) return undefined
-  return topicIdOf(dataRootOf(fs, dir), topic) ?? siblings(dirname(dir)).idOf(topic)
+  return topicIdOf(logDirOf(fs, dir), topic) ?? siblings(dirname(dir)).idOf(topic)
 }
 
 /**
@@ -71,7 +71,7 @@ export function knownTopicId(
  * read for this, and is assumed to have the id.
  */
 export function mayFindTopicId(siblings: Siblings, dir: string): boolean {
-  const topic = parsePartitionFolder(basename(dir))?.topic
+  const topic = parsePartitionDir(basename(dir))?.topic
   if (topic === undefined) return false
   const { hasMetadataLog, idOf } = siblings(dirname(dir))
   return hasMetadataLog || idOf(topic) !== undefined
@@ -93,11 +93,11 @@ export type Siblings = (parent: string) => {
  */
 export function siblingsOn(fs: FileSystem): Siblings {
   return memoized((parent: string) => {
-    const names = fs.list(parent).filter(isLivePartitionFolder)
-    const byTopic = Map.groupBy(names, (name) => parsePartitionFolder(name)?.topic)
+    const names = fs.list(parent).filter(isLivePartitionDir)
+    const byTopic = Map.groupBy(names, (name) => parsePartitionDir(name)?.topic)
     return {
       // The metadata log is the only live partition that the checkpoints do not list.
-      hasMetadataLog: names.some((name) => !isCheckpointedFolder(name)),
+      hasMetadataLog: names.some((name) => !isCheckpointedDir(name)),
       idOf: memoized((topic: string) => {
         const ids = new Set(
           byTopic.get(topic)?.flatMap((name) => intactTopicId(fs, join(parent, name)) ?? []),
@@ -126,9 +126,9 @@ export function topicIdsBeside(
 ): readonly { readonly topic: string; readonly id: string }[] {
   const parent = dirname(dir)
   return fs.list(parent).flatMap((name) => {
-    const topic = parsePartitionFolder(name)?.topic
+    const topic = parsePartitionDir(name)?.topic
     if (topic === undefined || !concerns(topic)) return []
-    if (!isLivePartitionFolder(name) || name === basename(dir)) return []
+    if (!isLivePartitionDir(name) || name === basename(dir)) return []
     const id = intactTopicId(fs, join(parent, name))
     return id === undefined ? [] : [{ topic, id }]
   })

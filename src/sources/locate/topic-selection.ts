@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
-import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { byTopic, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicPattern } from '../../internal-topics/topic-pattern.ts'
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
@@ -137,7 +137,7 @@ export class TopicSelection {
 }
 
 function chooses({ matches }: Expression, topic: string): boolean {
-  return !isKafkasOwn(topic) && matches(topic)
+  return !isKafkaInternalTopic(topic) && matches(topic)
 }
 
 function topicsOf(partitions: readonly TopicPartition[]): readonly string[] {
@@ -166,7 +166,7 @@ function unmatchedHint(expression: Expression, topics: readonly string[]): strin
   if (internal !== undefined)
     return `an expression leaves out the internal topics; --topic ${internal} chooses one`
   if (/,(?!\d*\})/.test(text)) return 'give --topic once for each name or expression'
-  const others = topics.filter((topic) => !isKafkasOwn(topic))
+  const others = topics.filter((topic) => !isKafkaInternalTopic(topic))
   return others.length === 0
     ? 'there is no topic that an expression could match'
     : `an expression must match the whole name; there are ${namesText(others)}`

@@ -13,11 +13,11 @@ import {
 } from '../../internal-topics/placement/topic-configs.ts'
 import {
   type ConfigProperties,
-  dataRootOf,
+  logDirOf,
   type FileSystem,
   type LogConfig,
   parseLogConfig,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
@@ -47,10 +47,11 @@ export type SettingsLookup = (dir: string, given?: ConfigProperties) => TopicSet
  */
 export function topicSettings(fs: FileSystem, nodes: NodeLookup = nodeLookup(fs)): SettingsLookup {
   return (dir, given) => {
-    const root = dataRootOf(fs, dir)
-    const topic = parsePartitionFolder(basename(resolve(dir)))?.topic
-    if (root === undefined || topic === undefined) return settingsFrom(new TopicConfigs({ given }))
-    return settingsFrom(nodes(root).effectiveConfigsOf(topic, given))
+    const logDir = logDirOf(fs, dir)
+    const topic = parsePartitionDir(basename(resolve(dir)))?.topic
+    if (logDir === undefined || topic === undefined)
+      return settingsFrom(new TopicConfigs({ given }))
+    return settingsFrom(nodes(logDir).effectiveConfigsOf(topic, given))
   }
 }
 

@@ -9,12 +9,12 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   hasWriterFiles,
-  isInEmptyFolder,
-  isLogFolder,
+  isIgnoredInEmptyDir,
+  isConfirmedLogWithSegments,
   knownEpochs,
   logFileName,
   offsetOfFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { isInSnapshotOrTrash } from './below.ts'
@@ -22,8 +22,8 @@ import { findBatch, withoutSpares } from './free-logs.ts'
 import { findLastBase, isNamedLikeSegment } from './log-likeness.ts'
 import { storedStartOf } from './log-start.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
-import type { PassedOver } from './passed-over.ts'
-import { type DataRootPath, logBytesOf, partitionPath, type PartitionPath } from './resolve-path.ts'
+import type { SkippedEntry } from './passed-over.ts'
+import { type LogDirPath, logBytesOf, partitionPath, type PartitionPath } from './resolve-path.ts'
 
 /**
  * The offsets that a skipped file may have. `to` is the base offset of the next segment, which is
@@ -44,14 +44,14 @@ const PACKED_IN_PLACE = /^\d{20}\.log\.(?:gz|zst|xz|bz2|lz4|zip|7z)$/
 export function findUnreadOffsets({
   path,
   kind,
-  around,
+  parentPartition,
   firstOffset,
-}: PassedOver): UnreadOffsets | undefined {
+}: SkippedEntry): UnreadOffsets | undefined {
   const name = basename(path)
   const base = isNamedLikeSegment(name) ? BigInt(name.slice(0, 20)) : undefined
   const first = firstOffset ?? base
-  if (around === undefined || first === undefined) return undefined
-  const { fs, dir, logNames, hasLog } = around
+  if (parentPartition === undefined || first === undefined) return undefined
+  const { fs, dir, logNames, hasLog } = parentPartition
   const isPacked = PACKED_IN_PLACE.test(name)
   // A segment with the same base offset exists, so the file was saved before that segment was
   // truncated, compacted or erased from.
@@ -59,23 +59,23 @@ export function findUnreadOffsets({
   // Retention raises the start of the first leader epoch. A broker that starts without a compressed
   // segment does so too, so the epochs prove nothing for such a file.
   const start = highest(
-    storedStartOf(around) ?? 0n,
+    storedStartOf(parentPartition) ?? 0n,
     isPacked ? 0n : knownEpochs(fs, dir)[0]?.startOffset,
   )
   const last = kind === 'segment' ? ifIntact(() => findLastBase(fs, path)) : undefined
   const from = [first, last ?? first].find(
-    (offset) => offset >= start && ifIntact(() => findBatch(around, offset)) === undefined,
+    (offset) => offset >= start && ifIntact(() => findBatch(parentPartition, offset)) === undefined,
   )
   if (from === undefined) return undefined
   const to = logNames.map((each) => offsetOfFileName(each) ?? 0n).find((each) => each > from)
   const absence = ifIntact(() => {
-    const missing = new MissingOffsets(around)
+    const missing = new MissingOffsets(parentPartition)
     return to === undefined ? missing.atEnd() : missing.before(to)
   })
   const isLost = hasLog && absence?.fate === 'lost' && absence.from <= from && from < absence.to
   const isCompacted = !isPacked && absence?.evidence === 'compaction'
   const isSaved =
-    to === undefined && absence === undefined && isOfLongerLog(around, first, isPacked)
+    to === undefined && absence === undefined && isOfLongerLog(parentPartition, first, isPacked)
   return isLost || isCompacted || isSaved ? undefined : { from, to }
 }
 
@@ -102,17 +102,17 @@ function isOfLongerLog(
  * have one because it cannot be listed.
  */
 export function holdsUnreadLog(
-  { path, kind }: PassedOver,
-  roots: readonly DataRootPath[],
+  { path, kind }: SkippedEntry,
+  logDirs: readonly LogDirPath[],
 ): boolean {
   const dir = resolve(path)
-  const root = roots.find((each) => dir.startsWith(join(each.dir, sep)))
-  if (root === undefined || isInSnapshotOrTrash(root.dir, dir)) return false
+  const logDir = logDirs.find((each) => dir.startsWith(join(each.dir, sep)))
+  if (logDir === undefined || isInSnapshotOrTrash(logDir.dir, dir)) return false
   // Names that begin with a dot are ignored, because file system snapshots and the trash have such
   // names.
   if (kind === 'unreadable')
     return !basename(dir).startsWith('.') && !isNamedLikeSegment(basename(dir))
-  return kind === 'logs' && unreadLogsIn(root.node.fs, path, roots).length > 0
+  return kind === 'logs' && unreadLogsIn(logDir.node.fs, path, logDirs).length > 0
 }
 
 /**
@@ -122,18 +122,18 @@ export function holdsUnreadLog(
 export function unreadLogsIn(
   fs: FileSystem,
   path: string,
-  roots: readonly DataRootPath[],
+  logDirs: readonly LogDirPath[],
 ): readonly PartitionPath[] {
   const dir = resolve(path)
   const below = (ifIntact(() => fs.list(dir)) ?? []).filter(
-    (name) => parsePartitionFolder(name)?.suffix === undefined && !isInEmptyFolder(name),
+    (name) => parsePartitionDir(name)?.suffix === undefined && !isIgnoredInEmptyDir(name),
   )
   const logs = ['', ...below]
-    .filter((name) => ifIntact(() => isLogFolder(fs, join(dir, name))))
+    .filter((name) => ifIntact(() => isConfirmedLogWithSegments(fs, join(dir, name))))
     .map((name): PartitionPath => partitionPath(fs, join(dir, name), join(path, name)))
     .filter((log) => logBytesOf(log) > 0)
   return withoutSpares(
     logs,
-    roots.flatMap(({ partitions }) => partitions),
+    logDirs.flatMap(({ partitions }) => partitions),
   )
 }

@@ -13,12 +13,12 @@ import {
   pathIn,
   readingContext,
 } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 import { findSegmentEnd } from '../scan/segment-end.ts'
 import { isPreallocated, isPreallocatedSize } from '../losses/preallocated.ts'
-import { topicOf } from '../losses/replica-facts.ts'
+import { topicOfDir } from '../losses/replica-facts.ts'
 import type { PartitionDir } from './log-place.ts'
-import { nodeAround, type PartitionPath } from './resolve-path.ts'
+import { nodeLayoutOf, type PartitionPath } from './resolve-path.ts'
 
 /**
  * The number of zeros after the last batch that identify unused space. Checking all of that space
@@ -52,7 +52,7 @@ export function usedSizesOf(log: PartitionDir, names: readonly string[]): number
   if (size > 0) {
     // If the configs are unknown, a round size identifies a preallocated segment.
     const configs = bestEffort(() =>
-      (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log)),
+      (log.node ?? nodeLayoutOf(fs, dir))?.effectiveConfigsOf(topicOfDir(log)),
     )
     if (isPreallocatedSize(size, configs, () => sizes.get(before) ?? 0))
       sizes.set(active, findZerosStart(log, active) ?? size)
@@ -99,7 +99,7 @@ function findZerosStart({ fs, dir }: PartitionDir, name: string): number | undef
 function endOfBatches(fs: FileSystem, segment: LogSegment): number {
   const { file, size } = segment
   let end = segment.untrimmedEnd?.position ?? 0
-  for (const batch of believedHeaders(fs, file.path, () => end)) end += batch.sizeInBytes
+  for (const batch of uncheckedHeaders(fs, file.path, () => end)) end += batch.sizeInBytes
   if (isZero(file, end, Math.min(end + PROBED_BYTES, size))) return end
   // Other bytes follow, which are damage. Only a full walk, which reads all the zeros, finds the
   // batches after it.

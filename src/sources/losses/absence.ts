@@ -7,7 +7,7 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
-import { type FileSystem, hasMounts, refillHint, type Verdict } from '../../storage/index.ts'
+import { type FileSystem, hasMounts, refillHint, type LossVerdict } from '../../storage/index.ts'
 import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
 /** A range of offsets that includes `from` and excludes `to`. */
@@ -17,12 +17,12 @@ export interface OffsetSpan {
 }
 
 /** A range of offsets that no segment of a log has, with the verdict of `MissingOffsets` on it. */
-export interface Absence extends OffsetSpan, Omit<Verdict, 'evidence'> {
+export interface Absence extends OffsetSpan, Omit<LossVerdict, 'evidence'> {
   /**
    * The fact on which the verdict rests. `mirror` comes only from `OmittedOffsets`
    * (sources/losses/mirror-gaps.ts).
    */
-  readonly evidence: Verdict['evidence'] | 'mirror'
+  readonly evidence: LossVerdict['evidence'] | 'mirror'
   /**
    * Whether the offsets lie before the first segment, between two segments, or after the last
    * batch.
@@ -64,7 +64,8 @@ const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not r
 export function absenceText(absence: Absence, name?: string): string {
   const { from, to } = absence
   const what = fateText(absence)
-  const reason = to - from > 1n ? reasonOf(absence) : reasonOf(absence).replaceAll('them', 'it')
+  const reason =
+    to - from > 1n ? absenceReasonOf(absence) : absenceReasonOf(absence).replaceAll('them', 'it')
   return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reason}`
 }
 
@@ -74,7 +75,10 @@ export function fateText({ fate, evidence, gzipped }: Absence): string {
   return fate === 'unknown' ? 'possibly lost' : fate
 }
 
-export function reasonOf({ evidence, gzipped }: Pick<Absence, 'evidence' | 'gzipped'>): string {
+export function absenceReasonOf({
+  evidence,
+  gzipped,
+}: Pick<Absence, 'evidence' | 'gzipped'>): string {
   return gzipped === undefined ? REASONS[evidence] : GZIPPED_REASON
 }
 
@@ -117,8 +121,8 @@ export function reportedPart(
 }
 
 /** A partition directory as the user wrote it, and its file system. */
-interface Shown {
-  readonly shown: string
+interface DisplayedLog {
+  readonly displayPath: string
   readonly fs: FileSystem
 }
 
@@ -126,13 +130,13 @@ interface Shown {
  * Creates the error for lost offsets. The hint on repairing them is left out for a bucket or an
  * archive, where nothing can be repaired, and for offsets that a mirror has missed.
  */
-export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
-  const hint = findOwnHint(shown, absence)
-  return new CorruptBatchError(absenceText(absence, shown), {
-    file: shown,
+export function absenceError({ displayPath, fs }: DisplayedLog, absence: Absence): KafkatsError {
+  const hint = findOwnHint(displayPath, absence)
+  return new CorruptBatchError(absenceText(absence, displayPath), {
+    file: displayPath,
     kafkaError: undefined,
     ...(!hasMounts(fs) &&
       absence.evidence !== 'mirror' &&
-      (hint === undefined ? refillHint([shown]) : { hint })),
+      (hint === undefined ? refillHint([displayPath]) : { hint })),
   })
 }

@@ -16,15 +16,15 @@ import { markGap } from './writer-losses.ts'
  */
 export function markUnprovenGaps(
   {
-    root,
+    root: logDir,
     partitions,
   }: { readonly root: string; readonly partitions: readonly { readonly partition: string }[] },
   sources: ReadonlyMap<string, PartitionPath>,
   acceptLoss = false,
 ): void {
-  const node = new NodeLayout([resolve(root)], { fs })
+  const node = new NodeLayout([resolve(logDir)], { fs })
   for (const { partition: name } of partitions) {
-    const [dir, source] = [resolve(root, name), sources.get(name)]
+    const [dir, source] = [resolve(logDir, name), sources.get(name)]
     if (source === undefined) continue
     for (const gap of new MissingOffsets(partitionPath(fs, dir, dir, node)).within()) {
       if (gap.where !== 'between' || gap.fate !== 'lost') continue

@@ -11,7 +11,7 @@ import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   type ConfigProperties,
   type EndFacts,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   isLogInUse,
   logFileName,
   offsetIndexFileName,
@@ -22,8 +22,8 @@ import {
 } from '../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
 import type { LogPlace, PartitionDir } from '../locate/log-place.ts'
-import type { FormerLog } from '../locate/former-log.ts'
-import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
+import { hasRemoteOffsets, isInSync, topicOfDir } from './replica-facts.ts'
 
 /**
  * Returns the offsets before the first segment that the side files still describe, or undefined if
@@ -32,28 +32,31 @@ import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
  */
 export function findEarlierStart(
   log: LogPlace,
-  former: FormerLog,
+  expected: ExpectedLog,
   config: ConfigProperties | undefined,
 ): (OffsetSpan & StartFacts) | undefined {
   const { dir, origin } = log
-  const { logStartOffset, lostBases, root } = former
-  const [to = 0n] = former.bases
+  const { logStartOffset, lostBases, logDirState } = expected
+  const [to = 0n] = expected.bases
   // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
   if (to <= logStartOffset || origin.remotePart !== undefined) return undefined
   const indexed = highest(logStartOffset, lostBases[0] ?? to)
-  const listed = highest(logStartOffset, former.epochs[0]?.startOffset ?? to)
+  const epochsStart = highest(logStartOffset, expected.epochs[0]?.startOffset ?? to)
   // A running broker writes the leader epochs in the background, some time after it has deleted the segments.
-  const isBehind = (): boolean => isLogInUse(former.fs, dir, root?.root)
-  const isListed = listed < indexed && listed < to && !isBehind() && !hasRemoteOffsets(log, config)
-  if (indexed >= to && !isListed) return undefined
+  const isBehind = (): boolean => isLogInUse(expected.fs, dir, logDirState?.logDir)
+  const isInEpochs =
+    epochsStart < indexed && epochsStart < to && !isBehind() && !hasRemoteOffsets(log, config)
+  if (indexed >= to && !isInEpochs) return undefined
   return {
-    from: isListed ? listed : indexed,
+    from: isInEpochs ? epochsStart : indexed,
     to,
     isIndexed: indexed < to,
     // The metadata log is excluded, because a KRaft snapshot may replace its start.
     isCheckpointed:
-      root !== undefined && isLivePartitionFolder(basename(dir)) && topicOf(log) !== METADATA_TOPIC,
-    hasSnapshot: former.snapshots.includes(to),
+      logDirState !== undefined &&
+      isLivePartitionDir(basename(dir)) &&
+      topicOfDir(log) !== METADATA_TOPIC,
+    hasSnapshot: expected.snapshots.includes(to),
   }
 }
 
@@ -66,13 +69,13 @@ export function findEarlierStart(
  */
 export function findLaterEnd(
   log: PartitionDir,
-  former: FormerLog,
+  expected: ExpectedLog,
   end: bigint,
   hasBadBytes: boolean,
 ): (OffsetSpan & EndFacts) | undefined {
-  const { recoveryPoint, highWatermark, cleanShutdown = false } = former.root ?? {}
-  const [segment = end, snapshot] = [former.bases.at(-1), former.snapshots.at(-1)]
-  const lostBase = former.lostBases.findLast((base) => base >= end)
+  const { recoveryPoint, highWatermark, cleanShutdown = false } = expected.logDirState ?? {}
+  const [segment = end, snapshot] = [expected.bases.at(-1), expected.snapshots.at(-1)]
+  const lostBase = expected.lostBases.findLast((base) => base >= end)
   const isDamaged = hasBadBytes || lostBase !== undefined
   const [flushed = 0n, committed = flushed] = [recoveryPoint ?? highWatermark, highWatermark]
   // `byBoth` is the offset that both checkpoints have reached. `byOne` is the offset that at least
@@ -83,13 +86,13 @@ export function findLaterEnd(
   const closedAt = highest(end, snapshot, byBoth)
   const wasClosedHere = closedAt === end && snapshot === end && (end > segment || cleanShutdown)
   if (wasClosedHere && !isDamaged && !isCommitted) return undefined
-  const findIndexed = (): bigint | undefined => former.indexedBeyond(lostBase ?? segment, end)
+  const findIndexed = (): bigint | undefined => expected.indexedBeyond(lostBase ?? segment, end)
   // An index that cannot be read fails the answer only if another file suggests that the log was longer.
   const isInDoubt = isDamaged || highest(closedAt, byOne) > end
   const indexed = isInDoubt ? findIndexed() : bestEffort(findIndexed)
-  const isShown = isDamaged || indexed !== undefined
-  const epochStart = isDamaged ? former.epochs.at(-1)?.startOffset : undefined
-  const to = highest(closedAt, indexed, epochStart, isShown || isCommitted ? byOne : undefined)
+  const hasLaterData = isDamaged || indexed !== undefined
+  const epochStart = isDamaged ? expected.epochs.at(-1)?.startOffset : undefined
+  const to = highest(closedAt, indexed, epochStart, hasLaterData || isCommitted ? byOne : undefined)
   if (to <= end) return undefined
   return {
     from: end,
@@ -98,12 +101,16 @@ export function findLaterEnd(
     checkpoints: byBoth > end ? 'both' : byOne > end ? 'one' : 'none',
     isCommitted,
     hasLostSegment: lostBase !== undefined,
-    isShown,
-    mayBeCutInBatch: !isShown && byBoth > end && looksCut(former, end, byBoth) && !isInSync(log),
+    hasLaterData,
+    mayBeCutInBatch:
+      !hasLaterData &&
+      byBoth > end &&
+      looksTruncatedInBatch(expected, end, byBoth) &&
+      !isInSync(log),
     hasLaterProducer:
       closedAt > end &&
       !(cleanShutdown && flushed === end) &&
-      hasProducerFrom(former, closedAt, end),
+      hasProducerFrom(expected, closedAt, end),
   }
 }
 
@@ -115,8 +122,8 @@ export function findLaterEnd(
  *
  * Kafka: LocalLog.truncateTo
  */
-function looksCut(
-  { fs, dir, bases, snapshots }: FormerLog,
+function looksTruncatedInBatch(
+  { fs, dir, bases, snapshots }: ExpectedLog,
   end: bigint,
   closedAt: bigint,
 ): boolean {
@@ -130,7 +137,11 @@ function looksCut(
  * Whether the producer snapshot at the offset `snapshot` has a producer whose last batch ends at or
  * after `offset`.
  */
-export function hasProducerFrom({ fs, dir }: FormerLog, snapshot: bigint, offset: bigint): boolean {
+export function hasProducerFrom(
+  { fs, dir }: ExpectedLog,
+  snapshot: bigint,
+  offset: bigint,
+): boolean {
   const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(snapshot))))
   return producers?.some(({ lastOffset }) => lastOffset >= offset) === true
 }

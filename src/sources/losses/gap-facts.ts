@@ -19,7 +19,7 @@ import {
   compareBackups,
   DELETED_SUFFIX,
   type GapFacts,
-  GAPS_OF_CLEANER,
+  MIN_GAPS_FOR_COMPACTION,
   logFileName,
   offsetIndexFileName,
   snapshotFileName,
@@ -30,7 +30,7 @@ import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../scan/s
 import type { OffsetSpan } from './absence.ts'
 import { type Backup, backupsOf } from '../locate/backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
-import type { FormerLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
 import { findCleanerLimit } from './repeated-key.ts'
 
 /**
@@ -43,7 +43,7 @@ type Nearby = Pick<GapFacts, 'isNearRewritten' | 'otherGapCount'>
 
 /** Examines the files of one log for evidence on its gaps. Each segment is probed only once. */
 export class GapEvidence {
-  readonly #former: FormerLog
+  readonly #expected: ExpectedLog
   readonly #lastRewritten: bigint
   #erasures: readonly Backup[] | undefined
   #cleanerLimit = -1n
@@ -54,18 +54,18 @@ export class GapEvidence {
    * @param lastRewritten the base offset of the last rewritten segment, if the caller knows it.
    * Later segments are not probed.
    */
-  constructor(former: FormerLog, lastRewritten = MAX_INT64) {
-    this.#former = former
+  constructor(expected: ExpectedLog, lastRewritten = MAX_INT64) {
+    this.#expected = expected
     this.#lastRewritten = lastRewritten
   }
 
   readonly #isEmpty = memoized((base: bigint): boolean => {
-    const { fs, dir } = this.#former
+    const { fs, dir } = this.#expected
     return fs.stat(join(dir, logFileName(base)))?.size === 0
   })
 
   readonly #isRewritten = memoized((base: bigint): boolean => {
-    const { fs, dir } = this.#former
+    const { fs, dir } = this.#expected
     if (base > this.#lastRewritten || !isRewrittenSegment(fs, dir, base)) return false
     const backupDir = this.#backupBeforeErasures(logFileName(base))
     return backupDir === undefined || isRewrittenSegment(fs, backupDir, base)
@@ -76,7 +76,7 @@ export class GapEvidence {
    * segments in order, so a later rewritten segment proves that too.
    */
   isCleanedAt(offset: bigint): boolean {
-    const { bases, compactedBelow } = this.#former
+    const { bases, compactedBelow } = this.#expected
     if (offset < compactedBelow) return true
     this.#lastCleaned ??= bases.findLast((base) => this.#isRewritten(base)) ?? -1n
     return this.#lastCleaned >= this.segmentOf(offset)
@@ -88,7 +88,7 @@ export class GapEvidence {
    * its present size.
    */
   #backupBeforeErasures(name: string): string | undefined {
-    const { fs, dir } = this.#former
+    const { fs, dir } = this.#expected
     this.#erasures ??= backupsOf(fs, dir)
       .filter(({ manifest }) => manifest.command === 'erase')
       .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
@@ -100,14 +100,16 @@ export class GapEvidence {
     return found
   }
 
-  readonly endOf = memoized((base: bigint) => segmentEndOf(this.#former.fs, this.#former.dir, base))
+  readonly endOf = memoized((base: bigint) =>
+    segmentEndOf(this.#expected.fs, this.#expected.dir, base),
+  )
 
   /**
    * Returns the base offset of the segment in which an offset belongs, or -1 for an offset before
    * the first segment.
    */
   segmentOf(offset: bigint): bigint {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     return bases[countUpTo(bases, offset) - 1] ?? -1n
   }
 
@@ -118,14 +120,14 @@ export class GapEvidence {
     const isIndexed = this.isIndexed(gap)
     // Most gaps lie below the checkpoint, where the batches around them need not be read.
     const isSettled = isIndexed || checkpoint === 'after'
-    const { fs, dir } = this.#former
+    const { fs, dir } = this.#expected
     return {
       checkpoint,
       lacksCheckpointFile:
         checkpoint === 'none' && !fs.exists(join(dirname(dir), CLEANER_OFFSET_CHECKPOINT_NAME)),
       isIndexed,
       snapshot: isSettled ? 'none' : this.#snapshotIn(gap),
-      isNamedLater: !isSettled && hasProducerFrom(this.#former, gap.to, gap.from),
+      isNamedLater: !isSettled && hasProducerFrom(this.#expected, gap.to, gap.from),
       emptySegment: isSettled ? 'none' : this.#emptySegmentAt(gap.from),
       ...(isSettled ? { isNearRewritten: false, otherGapCount: 0 } : this.#nearby(gap)),
     }
@@ -136,13 +138,13 @@ export class GapEvidence {
    * the segment before the gap.
    */
   isIndexed({ from, to }: OffsetSpan): boolean {
-    const former = this.#former
-    const { fs, dir, lostBases } = former
+    const expected = this.#expected
+    const { fs, dir, lostBases } = expected
     const isThere = (base: bigint): boolean => fs.exists(join(dir, offsetIndexFileName(base)))
     const inGap = lostBases.slice(countUpTo(lostBases, from - 1n), countUpTo(lostBases, to - 1n))
     if (inGap.some(isThere)) return true
     const segment = this.segmentOf(from)
-    const indexed = former.indexedBeyond(segment, from)
+    const indexed = expected.indexedBeyond(segment, from)
     if (indexed === undefined || indexed > to) return false
     // A broker may have appended since the caller looked, so the segment's end is read again.
     return (segmentEndOf(fs, dir, segment)?.nextOffset ?? to) <= from
@@ -160,7 +162,7 @@ export class GapEvidence {
     // is missing.
     if (facts.emptySegment === 'none' || facts.lacksCheckpointFile) return false
     // A segment that the cleaner had merged into this one would have lost its producer snapshot.
-    if (facts.checkpoint === 'in' && (this.#former.cleanedTo ?? 0n) > gap.from) return false
+    if (facts.checkpoint === 'in' && (this.#expected.cleanedTo ?? 0n) > gap.from) return false
     return this.#mayBeEmptied(gap)
   }
 
@@ -171,11 +173,11 @@ export class GapEvidence {
    * @param facts.wasLeader whether this replica wrote the offsets itself, so that it has not copied
    * the work of another replica's cleaner
    */
-  isPassed(
+  hasCleanerPassed(
     { from, to }: OffsetSpan,
     facts: Pick<GapFacts, 'lacksCheckpointFile' | 'wasLeader'>,
   ): boolean {
-    const { fs, dir, root, cleanedTo = 0n, cleanerLogs } = this.#former
+    const { fs, dir, logDirState, cleanedTo = 0n, cleanerLogs } = this.#expected
     const base = this.segmentOf(from)
     const sizeOf = (name: string): number => fs.stat(join(dir, name))?.size ?? 0
     const wasLarger = (): boolean =>
@@ -188,7 +190,7 @@ export class GapEvidence {
     if (cleanerLogs.cleaned.some((each) => each >= to)) return true
     if (cleanerLogs.swapped.some((each) => each >= base)) return true
     if (cleanerLogs.deleted.some(isReplaced)) return true
-    if (facts.lacksCheckpointFile && root !== undefined) return false
+    if (facts.lacksCheckpointFile && logDirState !== undefined) return false
     if (this.#lastEmptied() >= to) return true
     return facts.wasLeader && this.isCleanedAt(to) && this.#mayHaveReached(from)
   }
@@ -200,18 +202,18 @@ export class GapEvidence {
    * the gap must also look like the cleaner's work.
    */
   isInFirstPass(gap: OffsetSpan): boolean {
-    const { fs, storedFs, dir, bases, cleanerLogs } = this.#former
+    const { fs, storedFs, dir, bases, cleanerLogs } = this.#expected
     const { cleaned, swapped, deleted } = cleanerLogs
     const sizeOf = (base: bigint): number => fs.stat(join(dir, logFileName(base)))?.size ?? 0
     // The old segment is renamed only after the new one has become a `.swap` file.
-    const formerSizeOf = (base: bigint): number =>
+    const previousSizeOf = (base: bigint): number =>
       storedFs.stat(join(dir, logFileName(base, deleted.includes(base) ? DELETED_SUFFIX : '')))
         ?.size ?? 0
     // Retention and truncation delete a segment without putting another in its place.
     const isReplaced = (base: bigint): boolean =>
       base !== bases.at(-1) &&
       this.segmentOf(base) === base &&
-      formerSizeOf(base) >= Math.max(1, sizeOf(base))
+      previousSizeOf(base) >= Math.max(1, sizeOf(base))
     const base = this.segmentOf(gap.from)
     // The cleaner keeps a segment until its cleaned copy has become a `.swap` file, so a `.cleaned`
     // file without its segment means a loss.
@@ -219,7 +221,7 @@ export class GapEvidence {
       return false
     const done = [...swapped, ...deleted.filter(isReplaced)]
     const hasMerged = deleted.some((each) => each > base && each < gap.to)
-    if (done.includes(base) && formerSizeOf(base) > sizeOf(base)) return true
+    if (done.includes(base) && previousSizeOf(base) > sizeOf(base)) return true
     if (hasMerged && (swapped.includes(base) || deleted.includes(base))) return true
     // The cleaner processes the segments in order, and the files that it has replaced are deleted
     // after a minute. Its files at a later offset therefore show that it has been here.
@@ -234,7 +236,7 @@ export class GapEvidence {
    * is none.
    */
   #lastEmptied(): bigint {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     // Once the cleaner's limit is known, the empty segments beyond it are skipped, so only the
     // first of them costs a search for keys.
     const limit = (): bigint => (this.#cleanerLimit < 0n ? MAX_INT64 : this.#cleanerLimit)
@@ -253,7 +255,7 @@ export class GapEvidence {
    * @param gap the offsets of an empty segment
    */
   #mayBeEmptied({ from, to }: OffsetSpan): boolean {
-    const { fs, dir, bases, snapshots } = this.#former
+    const { fs, dir, bases, snapshots } = this.#expected
     if (this.#emptySegmentAt(from) === 'mark') return false
     const sizeOf = (name: string): number | undefined => fs.stat(join(dir, name))?.size
     // A swap renames the log before its indexes.
@@ -276,12 +278,12 @@ export class GapEvidence {
   #mayHaveReached(offset: bigint): boolean {
     // The search is repeated because a running cleaner may have advanced since the last one.
     if (this.#cleanerLimit < offset)
-      this.#cleanerLimit = findCleanerLimit(this.#former) ?? MAX_INT64
+      this.#cleanerLimit = findCleanerLimit(this.#expected) ?? MAX_INT64
     return this.#cleanerLimit >= offset
   }
 
   #emptySegmentAt(base: bigint): GapFacts['emptySegment'] {
-    const { fs, dir, snapshots } = this.#former
+    const { fs, dir, snapshots } = this.#expected
     const before = this.segmentOf(base)
     if (before !== base) return endsWithAddedMarker(fs, dir, before) ? 'mark' : 'none'
     if (fs.stat(join(dir, logFileName(base)))?.mtimeMs === GAP_MARK_MODIFIED_MS) return 'mark'
@@ -289,7 +291,7 @@ export class GapEvidence {
   }
 
   #checkpointAt({ from, to }: OffsetSpan): GapFacts['checkpoint'] {
-    const { cleanedTo, compactedBelow, snapshots } = this.#former
+    const { cleanedTo, compactedBelow, snapshots } = this.#expected
     if (compactedBelow >= to) return 'after'
     if (cleanedTo === undefined) return 'none'
     return cleanedTo >= from && lastUpTo(snapshots, cleanedTo) === cleanedTo ? 'in' : 'before'
@@ -300,11 +302,11 @@ export class GapEvidence {
    * existing segment says nothing about a missing one.
    */
   #snapshotIn({ from, to }: OffsetSpan): GapFacts['snapshot'] {
-    const { snapshots, cleanedTo } = this.#former
+    const { snapshots, cleanedTo } = this.#expected
     const last = snapshots[countUpTo(snapshots, to - 1n) - 1] ?? -1n
     const first = highest(from, cleanedTo)
     if (last < first || this.segmentOf(last) === last) return 'none'
-    return last > first || hasProducerFrom(this.#former, to, first) ? 'naming' : 'at-start'
+    return last > first || hasProducerFrom(this.#expected, to, first) ? 'naming' : 'at-start'
   }
 
   /**
@@ -313,13 +315,13 @@ export class GapEvidence {
    * advanced since.
    */
   #nearby({ from, to }: OffsetSpan): Nearby {
-    const { bases, cleanedTo = 0n } = this.#former
+    const { bases, cleanedTo = 0n } = this.#expected
     let [isNearRewritten, otherGapCount] = [false, 0]
     const walk = (first: number, step: 1 | -1): void => {
       for (let [at, passed] = [first, 0n]; passed < NEARBY_OFFSETS; at += step) {
         const base = bases[at]
         if (base === undefined || base < cleanedTo) return
-        if (isNearRewritten && otherGapCount >= GAPS_OF_CLEANER) return
+        if (isNearRewritten && otherGapCount >= MIN_GAPS_FOR_COMPACTION) return
         if (!this.#isEmpty(base)) {
           isNearRewritten ||= this.#isRewritten(base)
           passed += (this.endOf(base)?.nextOffset ?? base + NEARBY_OFFSETS) - base
@@ -339,7 +341,7 @@ export class GapEvidence {
    * producer snapshot names.
    */
   readonly #hasUnnamedGapAfter = memoized((at: number): boolean => {
-    const [base, to] = [this.#former.bases[at], this.#former.bases[at + 1]]
+    const [base, to] = [this.#expected.bases[at], this.#expected.bases[at + 1]]
     const end = base === undefined || to === undefined ? undefined : this.endOf(base)
     if (to === undefined || end?.isClean !== true || end.nextOffset >= to) return false
     const gap = { from: end.nextOffset, to }

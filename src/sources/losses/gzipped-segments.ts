@@ -45,6 +45,6 @@ export function hasGzipped(names: readonly string[]): boolean {
  * @param gzipped a result of {@link findGzipped}
  */
 export function gunzipHint(dir: string, gzipped: string): string {
-  const shown = shellQuoted(dir.replace(/^-/, './-').replace(/[/\\]$/, ''))
-  return `"gunzip ${shown}${sep}${gzipped}" puts the records back`
+  const quotedDir = shellQuoted(dir.replace(/^-/, './-').replace(/[/\\]$/, ''))
+  return `"gunzip ${quotedDir}${sep}${gzipped}" puts the records back`
 }

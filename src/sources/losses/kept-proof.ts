@@ -23,7 +23,7 @@ export function proofToKeep(
   return ifIntact(() => {
     const missing =
       (isCleaned === true ? undefined : known) ?? new MissingOffsets({ fs, dir, node })
-    const { bases, lostBases, snapshots } = missing.former
+    const { bases, lostBases, snapshots } = missing.expected
     const present = new Set(bases)
     const isStray = (offset: bigint): boolean =>
       !present.has(offset) && offset < (bases.at(-1) ?? 0n)

@@ -12,16 +12,16 @@ import {
   type Absence,
   absenceNote,
   absenceText,
-  lossError,
+  absenceError,
   reportedPart,
   withGzipped,
 } from './absence.ts'
 import type { ClusterPaths } from '../locate/cluster-paths.ts'
-import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
+import { lostPartitions, type TopicPartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import {
   currentPartitions,
-  type DataRootPath,
+  type LogDirPath,
   type PartitionPath,
   type ResolvedPath,
 } from '../locate/resolve-path.ts'
@@ -61,8 +61,8 @@ export function reportAbsences(
   absences: readonly (Absence | undefined)[],
 ): void {
   for (const absence of absences.flatMap((each) => reportedPart(each))) {
-    if (absence.fate === 'lost') add(omissionOf(lossError(partition, absence), 'lost'))
-    else onNote(absenceNote(absence, partition.shown))
+    if (absence.fate === 'lost') add(omissionOf(absenceError(partition, absence), 'lost'))
+    else onNote(absenceNote(absence, partition.displayPath))
   }
 }
 
@@ -78,12 +78,12 @@ export interface LostLog {
 }
 
 /** An error for each of {@link lostLogs}, or one for all if they are many. A gzipped log has another remedy, and keeps its own. */
-export function lostLogErrors(source: Named, isWanted: PartitionFilter): KafkatsError[] {
+export function lostLogErrors(source: Named, isWanted: TopicPartitionFilter): KafkatsError[] {
   const all = lostLogs(source, isWanted)
-  const errorOf = ({ path, absence }: LostLog): KafkatsError => lossError(path, absence)
+  const errorOf = ({ path, absence }: LostLog): KafkatsError => absenceError(path, absence)
   const gone = all.filter(({ absence }) => absence.gzipped === undefined)
   if (gone.length <= MAX_LOST_LOG_ERRORS) return all.map(errorOf)
-  const names = namesText(gone.map(({ path }) => path.shown))
+  const names = namesText(gone.map(({ path }) => path.displayPath))
   const summary = new CorruptBatchError(
     `the whole logs of ${gone.length} partitions are lost: ${names}`,
     {
@@ -98,18 +98,18 @@ export function lostLogErrors(source: Named, isWanted: PartitionFilter): Kafkats
  * Returns the wanted partitions whose whole log is lost. In a cluster, only the offsets count that
  * the replica which is read instead lacks too.
  */
-export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
+export function lostLogs(source: Named, isWanted: TopicPartitionFilter): LostLog[] {
   const { fs, named, allReplicas } = source
   // Clusters that have all their replicas are skipped, so that each node's own metadata log is read
   // only if a replica is absent.
   const whole = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
   const clusters = source.clusters.filter((each) => !whole.includes(each))
   const isIn = (some: readonly ClusterPaths[], found: ResolvedPath): boolean =>
-    some.some(({ roots }) => roots.some((root) => root === found))
+    some.some(({ logDirs }) => logDirs.some((logDir) => logDir === found))
   const others = named.filter((found) => !isIn(whole, found))
   const placed = lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
     ({ path, firstOffset, lastOffset, election, otherReplicas }): LostLog[] => {
-      const cluster = clusters.find(({ roots }) => roots.some(({ dir }) => dir === path.root))
+      const cluster = clusters.find(({ logDirs }) => logDirs.some(({ dir }) => dir === path.logDir))
       const replicas = allReplicas ? undefined : cluster?.replicas(path.topic)
       const best = replicas?.find(({ name }) => name === path.name)?.best
       const range = { from: highest(firstOffset, best?.logEndOffset), to: lastOffset + 1n }
@@ -121,8 +121,8 @@ export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
   )
   const alone = others
     .filter((found) => found.kind === 'data-root')
-    .filter((root) => !isIn(clusters, root))
-  const emptied = alone.flatMap((root) => emptiedWithoutMetadata(root, isWanted))
+    .filter((logDir) => !isIn(clusters, logDir))
+  const emptied = alone.flatMap((logDir) => emptiedWithoutMetadata(logDir, isWanted))
   return [
     ...placed,
     ...emptied.filter(({ path }) => !placed.some((it) => it.path.dir === path.dir)),
@@ -133,17 +133,20 @@ export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
  * Returns the partitions that have a directory but no segment, in a log directory without a
  * metadata log. The remaining directory is then the only proof that the partition belongs here.
  */
-function emptiedWithoutMetadata(root: DataRootPath, isWanted: PartitionFilter): LostLog[] {
-  return currentPartitions(root)
-    .filter((path) => isWanted(path) && !path.hasLog && root.node.metadata.found === undefined)
+function emptiedWithoutMetadata(logDir: LogDirPath, isWanted: TopicPartitionFilter): LostLog[] {
+  return currentPartitions(logDir)
+    .filter((path) => isWanted(path) && !path.hasLog && logDir.node.metadata.found === undefined)
     .flatMap((path) => {
       const absence = ifIntact(() => new MissingOffsets(path).atEnd(0n))
       return absence?.fate === 'lost' ? { path, absence } : []
     })
 }
 
-function hasAllReplicas({ roots, layout }: ClusterPaths, isWanted: PartitionFilter): boolean {
-  const byNode = Map.groupBy(roots, ({ node }) => node.nodeId ?? -1)
+function hasAllReplicas(
+  { logDirs, layout }: ClusterPaths,
+  isWanted: TopicPartitionFilter,
+): boolean {
+  const byNode = Map.groupBy(logDirs, ({ node }) => node.nodeId ?? -1)
   return [...byNode].every(([id, own]) => {
     const logs = own.flatMap(currentPartitions).filter((each) => isWanted(each) && each.hasLog)
     const names = new Set(logs.map(({ name }) => name))

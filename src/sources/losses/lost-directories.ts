@@ -7,7 +7,7 @@ import {
   checkpointedName,
   type FileSystem,
   findCheckpointed,
-  ROOT_CHECKPOINTS,
+  LOG_DIR_CHECKPOINTS,
   updateCheckpoint,
 } from '../../storage/index.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
@@ -34,12 +34,12 @@ export function findLostDirectory({
   fs,
   dir,
   node,
-  shown = dir,
-}: PartitionDir & { readonly shown?: string }): LostLog | undefined {
+  displayPath = dir,
+}: PartitionDir & { readonly displayPath?: string }): LostLog | undefined {
   if (node === undefined) return undefined
-  const path = partitionPath(fs, resolve(dir), shown, node)
-  if (path.root === undefined || checkpointedEnd(path) === 0n) return undefined
-  const all = lostDirectories(new Source(fs, [path.root]))
+  const path = partitionPath(fs, resolve(dir), displayPath, node)
+  if (path.logDir === undefined || checkpointedEnd(path) === 0n) return undefined
+  const all = lostDirectories(new Source(fs, [path.logDir]))
   const lost = all.find((each) => each.path.dir === path.dir)
   return lost && { ...lost, path }
 }
@@ -49,8 +49,8 @@ export function findLostDirectory({
  * one. The caller must have locked the log directory.
  */
 export function forgetPartition(fs: FileSystem, dir: string): void {
-  const [root, name] = [dirname(resolve(dir)), basename(dir)]
-  for (const path of ROOT_CHECKPOINTS.map((file) => join(root, file))) {
+  const [logDir, name] = [dirname(resolve(dir)), basename(dir)]
+  for (const path of LOG_DIR_CHECKPOINTS.map((file) => join(logDir, file))) {
     if (findCheckpointed(fs, path, name) !== undefined)
       updateCheckpoint(fs, path, checkpointedName(name), () => undefined)
   }

@@ -7,10 +7,10 @@ import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { isOfZooKeeper, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper, modeOfShutdownMarker } from '../../internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   isLogInUse,
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -24,7 +24,7 @@ import {
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
-  rootStateOf,
+  logDirStateOf,
 } from '../locate/resolve-path.ts'
 
 /** A replica that had records, and whose directory is gone or has no segment. */
@@ -52,7 +52,7 @@ export interface LostPartition {
   readonly election: 'eligible' | 'ineligible' | 'unknown'
 }
 
-export type PartitionFilter = (partition: TopicPartition) => boolean
+export type TopicPartitionFilter = (partition: TopicPartition) => boolean
 
 /**
  * Returns the lost replicas in the log directories of a `Source`. In a cluster, other nodes may
@@ -64,10 +64,10 @@ export function lostPartitions(
     readonly named: readonly ResolvedPath[]
     readonly clusters: readonly ClusterPaths[]
   },
-  isWanted?: PartitionFilter,
+  isWanted?: TopicPartitionFilter,
 ): LostPartition[] {
   const { fs, named, clusters } = source
-  const clustered = new Set(clusters.flatMap(({ roots }) => roots.map(({ dir }) => dir)))
+  const clustered = new Set(clusters.flatMap(({ logDirs }) => logDirs.map(({ dir }) => dir)))
   const alone = named
     .filter((found) => found.kind === 'data-root')
     .filter(({ dir }) => !clustered.has(dir))
@@ -88,26 +88,26 @@ export function lostPartitions(
  * where the node's own metadata is gone or damaged.
  */
 export function lostPartitionsOf(
-  { roots, node }: NodePaths,
+  { logDirs, node }: NodePaths,
   cluster?: NodeLayout,
-  isWanted: PartitionFilter = () => true,
+  isWanted: TopicPartitionFilter = () => true,
 ): LostPartition[] {
-  const present = roots.flatMap(currentPartitions)
+  const present = logDirs.flatMap(currentPartitions)
   const emptied = present.filter((each) => isWanted(each) && !each.hasLog)
-  const dirs = roots.map(({ dir }) => dir)
+  const dirs = logDirs.map(({ dir }) => dir)
   const byCluster = cluster === undefined ? [] : new NodeInCluster(dirs, cluster).absentPartitions()
   const gone = [
     ...node.absentPartitions(),
     ...byCluster.filter(({ topic }) => node.topic(topic) === undefined),
   ]
     .filter(isWanted)
-    .flatMap(({ name, whereabouts }) => {
-      if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
-      const paths = placesOf(name, whereabouts.directory, { roots, node })
+    .flatMap(({ name, location }) => {
+      if (location.kind !== 'missing' || location.isReplaced) return []
+      const paths = candidatePathsOf(name, location.directory, { logDirs, node })
       return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
     })
   const lost = [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster, present) ?? [])
-  return stillLost([...lost, ...lostWithZooKeeper({ roots, node }, isWanted)], { roots, node })
+  return stillLost([...lost, ...lostWithZooKeeper({ logDirs, node }, isWanted)], { logDirs, node })
 }
 
 /**
@@ -119,24 +119,29 @@ export function lostPartitionsOf(
  *
  * Kafka: LogManager.asyncDelete
  */
-function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter): LostPartition[] {
+function lostWithZooKeeper(
+  { logDirs, node }: NodePaths,
+  isWanted: TopicPartitionFilter,
+): LostPartition[] {
   const { fs } = node
   if (node.metadata.found !== undefined) return []
   const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
   // A directory with a suffix such as `-delete` or `-stray` counts as present too.
-  const present = new Set(roots.flatMap(({ partitions }) => partitions.map(nameOf)))
-  return roots.flatMap((root) => {
-    if (!isOfZooKeeper(fs, root.dir)) return []
-    const points = join(root.dir, RECOVERY_POINT_CHECKPOINT_NAME)
+  const present = new Set(logDirs.flatMap(({ partitions }) => partitions.map(nameOf)))
+  return logDirs.flatMap((logDir) => {
+    if (!usesZooKeeper(fs, logDir.dir)) return []
+    const points = join(logDir.dir, RECOVERY_POINT_CHECKPOINT_NAME)
     const listed = [...(ifIntact(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
-    const mayBeOlder = stoppedBy(fs, root.dir) === undefined
-    if (listed.length === 1 && currentPartitions(root).length === 0 && mayBeOlder) return []
+    const mayBeOlder = modeOfShutdownMarker(fs, logDir.dir) === undefined
+    if (listed.length === 1 && currentPartitions(logDir).length === 0 && mayBeOlder) return []
     return listed
-      .filter((name) => !present.has(name) && isLivePartitionFolder(name))
-      .map((name) => partitionPath(fs, join(root.dir, name), join(root.shown, name), node))
+      .filter((name) => !present.has(name) && isLivePartitionDir(name))
+      .map((name) =>
+        partitionPath(fs, join(logDir.dir, name), join(logDir.displayPath, name), node),
+      )
       .filter(isWanted)
       .flatMap((path): LostPartition[] => {
-        const { logStartOffset: firstOffset = 0n, highWatermark } = rootStateOf(path) ?? {}
+        const { logStartOffset: firstOffset = 0n, highWatermark } = logDirStateOf(path) ?? {}
         const lastOffset = checkpointedEnd(path) - 1n
         if (highWatermark === undefined || lastOffset < firstOffset) return []
         const replicas = { otherReplicas: [], election: 'unknown' } as const
@@ -163,15 +168,15 @@ export interface VanishedPartition extends TopicPartition {
  * Returns the vanished partitions of a node. No file names their offsets, so they are an error only
  * for `verify` and `restore`, after which the partition would be used as an empty one.
  */
-export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartition[] {
+export function vanishedPartitionsOf({ logDirs, node }: NodePaths): VanishedPartition[] {
   const vanished = node
     .absentPartitions()
-    .flatMap(({ name, topic, partition, whereabouts, hasOtherReplicas }) => {
-      if (whereabouts.kind !== 'missing' || hasOtherReplicas) return []
-      const found = placesOf(name, whereabouts.directory, { roots, node }).flatMap(
+    .flatMap(({ name, topic, partition, location, hasOtherReplicas }) => {
+      if (location.kind !== 'missing' || hasOtherReplicas) return []
+      const found = candidatePathsOf(name, location.directory, { logDirs, node }).flatMap(
         (path): VanishedPartition[] => {
-          if (whereabouts.isReplaced) return [{ topic, partition, path, logStartOffset: undefined }]
-          const { logStartOffset = 0n } = rootStateOf(path) ?? {}
+          if (location.isReplaced) return [{ topic, partition, path, logStartOffset: undefined }]
+          const { logStartOffset = 0n } = logDirStateOf(path) ?? {}
           return logStartOffset > checkpointedEnd(path)
             ? [{ topic, partition, path, logStartOffset }]
             : []
@@ -179,7 +184,7 @@ export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartit
       )
       return found.slice(0, 1)
     })
-  return stillLost(vanished, { roots, node })
+  return stillLost(vanished, { logDirs, node })
 }
 
 /**
@@ -188,19 +193,19 @@ export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartit
  */
 function stillLost<T extends { readonly path: PartitionPath }>(
   lost: readonly T[],
-  { roots, node }: NodePaths,
+  { logDirs, node }: NodePaths,
 ): T[] {
   if (lost.length === 0) return []
   const { fs } = node
   const now = new NodeLayout(
-    roots.map(({ dir }) => dir),
+    logDirs.map(({ dir }) => dir),
     { fs },
   )
   return lost.filter(({ path }) => {
-    const { name, topic, partition, dir, root } = path
+    const { name, topic, partition, dir, logDir } = path
     const hasLogIn = (other: string): boolean =>
       partitionPath(fs, join(other, name), name, now).hasLog
-    if (roots.some((other) => hasLogIn(other.dir))) return false
+    if (logDirs.some((other) => hasLogIn(other.dir))) return false
     const [before, after] = [node, now].map((each) => each.topic(topic))
     const isPlaced = after?.partitions.get(partition)?.replicas.includes(now.nodeId ?? -1) === true
     if (
@@ -211,7 +216,7 @@ function stillLost<T extends { readonly path: PartitionPath }>(
       return false
     // Deleting a topic removes its recovery point at once, and its high watermark only later. The
     // topic may have been created again by then.
-    return rootStateOf(path)?.recoveryPoint !== undefined || !isLogInUse(fs, dir, root)
+    return logDirStateOf(path)?.recoveryPoint !== undefined || !isLogInUse(fs, dir, logDir)
   })
 }
 
@@ -219,14 +224,16 @@ function stillLost<T extends { readonly path: PartitionPath }>(
  * Returns the paths at which an absent partition may belong.
  * @param directory the log directory to which the partition is assigned, if that is known
  */
-function placesOf(
+function candidatePathsOf(
   name: string,
   directory: string | undefined,
-  { roots, node }: NodePaths,
+  { logDirs, node }: NodePaths,
 ): PartitionPath[] {
-  return roots
+  return logDirs
     .filter(({ dir }) => dir === resolve(directory ?? dir))
-    .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
+    .map(({ dir, displayPath }) =>
+      partitionPath(node.fs, join(dir, name), join(displayPath, name), node),
+    )
 }
 
 /**
@@ -234,7 +241,7 @@ function placesOf(
  * that it had records. Otherwise returns undefined.
  */
 export function findGonePartition(path: string, fs: FileSystem): PartitionPath | undefined {
-  if (!isLivePartitionFolder(basename(path)) || fs.exists(path)) return undefined
+  if (!isLivePartitionDir(basename(path)) || fs.exists(path)) return undefined
   const found = partitionPath(fs, resolve(path), path)
   return checkpointedEnd(found) > 0n ? found : undefined
 }
@@ -246,7 +253,7 @@ function lossAt(
   present: readonly PartitionPath[],
 ): LostPartition | undefined {
   const { nodeId = -1 } = node
-  const { logStartOffset: firstOffset = 0n, cleanShutdown = false } = rootStateOf(path) ?? {}
+  const { logStartOffset: firstOffset = 0n, cleanShutdown = false } = logDirStateOf(path) ?? {}
   const lastOffset = checkpointedEnd(path) - 1n
   const topic = (cluster ?? node).topic(path.topic)
   const state = topic?.partitions.get(path.partition)
@@ -276,6 +283,6 @@ function lossAt(
  * if they do not list it.
  */
 export function checkpointedEnd(path: PartitionPath): bigint {
-  const { recoveryPoint, highWatermark } = rootStateOf(path) ?? {}
+  const { recoveryPoint, highWatermark } = logDirStateOf(path) ?? {}
   return highest(0n, recoveryPoint, highWatermark)
 }

@@ -11,7 +11,7 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import { isRepartitionTopic } from '../../internal-topics/internal-topics.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import {
-  isPastKeeping,
+  isPastKeepTime,
   type LostOffsets,
   type MirroredTopicState,
   type MirrorState,
@@ -20,11 +20,11 @@ import {
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   type FileSystem,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   logFileName,
-  partitionFolderName,
+  partitionDirName,
 } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/believed-headers.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
@@ -56,15 +56,15 @@ const topicsOf = weaklyMemoized(
  * is read once for all of them.
  */
 const statesOf = weaklyMemoized((node: NodeLayout) =>
-  memoized((root: string) => readMirrorState(node.fs, root)),
+  memoized((logDir: string) => readMirrorState(node.fs, logDir)),
 )
 
 /**
  * Returns the state of the mirror that contains a partition, or undefined if the partition is not
  * in a mirror.
  */
-export function mirrorAround({ root, node }: PartitionPath): MirrorState | undefined {
-  return root === undefined || node === undefined ? undefined : statesOf(node)(root)
+export function mirrorStateOf({ logDir, node }: PartitionPath): MirrorState | undefined {
+  return logDir === undefined || node === undefined ? undefined : statesOf(node)(logDir)
 }
 
 /**
@@ -72,7 +72,7 @@ export function mirrorAround({ root, node }: PartitionPath): MirrorState | undef
  * and for a `-stray` directory, which belongs to an earlier topic.
  */
 export function mirroredTopicAt(partition: PartitionPath): MirroredTopicState | undefined {
-  const state = isLivePartitionFolder(partition.name) ? mirrorAround(partition) : undefined
+  const state = isLivePartitionDir(partition.name) ? mirrorStateOf(partition) : undefined
   return state && topicsOf(state).get(partition.topic)
 }
 
@@ -90,7 +90,7 @@ export class OmittedOffsets extends MissingOffsets {
   }
 
   override within(range: GapRange = {}): Absence[] {
-    return [...super.within(range), ...this.filled(range)]
+    return [...super.within(range), ...this.placeholderRuns(range)]
   }
 
   /** A gap at the start counts until the mirror would have removed its records anyway. */
@@ -98,7 +98,7 @@ export class OmittedOffsets extends MissingOffsets {
     const { fs, dir } = this.#partition
     const start = this.#startOffset
     const isKept = ({ lastOffset, timestamp }: LostOffsets, state: MirroredTopicState): boolean =>
-      lastOffset + 1n >= start && !isPastKeeping(fs, dirname(dir), state, timestamp)
+      lastOffset + 1n >= start && !isPastKeepTime(fs, dirname(dir), state, timestamp)
     return this.#orRecorded(super.atStart(), { from: 0n, to: start, where: 'start' }, isKept)
   }
 
@@ -109,8 +109,8 @@ export class OmittedOffsets extends MissingOffsets {
 
   override atEnd(logEndOffset?: bigint): Absence | undefined {
     const own = super.atEnd(logEndOffset)
-    if (mirrorAround(this.#partition) === undefined) return own
-    const { fs, dir, bases } = this.former
+    if (mirrorStateOf(this.#partition) === undefined) return own
+    const { fs, dir, bases } = this.expected
     const from = logEndOffset ?? segmentEndOf(fs, dir, bases.at(-1) ?? 0n)?.nextOffset
     return from === undefined ? own : this.#orRecorded(own, { from, where: 'end' })
   }
@@ -119,7 +119,7 @@ export class OmittedOffsets extends MissingOffsets {
    * Returns the runs of placeholder batches that overlap a range. This reads all batch headers in
    * the range, but only in a mirror that may have gaps.
    */
-  filled(range: GapRange): Absence[] {
+  placeholderRuns(range: GapRange): Absence[] {
     const from = highest(this.#startOffset, range.from)
     if (from >= (range.to ?? from + 1n) || !this.#mayHavePlaceholders(range.isFilled === true))
       return []
@@ -152,17 +152,17 @@ export class OmittedOffsets extends MissingOffsets {
    * Kafka Streams deletes from them.
    */
   #mayHavePlaceholders(isSeen: boolean): boolean {
-    const { fs, root = '', topic } = this.#partition
-    const known = isRepartitionTopic(topic) ? undefined : mirrorAround(this.#partition)
+    const { fs, logDir = '', topic } = this.#partition
+    const known = isRepartitionTopic(topic) ? undefined : mirrorStateOf(this.#partition)
     // The mirror may be running, and have found its first gap since the command began.
-    const state = known && (isSeen ? readMirrorState(fs, root) : known)
+    const state = known && (isSeen ? readMirrorState(fs, logDir) : known)
     const own = state && topicsOf(state).get(topic)
     if (own === undefined) return state?.isComplete === null
     return own.lastGapTimestamp !== null || own.startTimestamp === null
   }
 
   get #startOffset(): bigint {
-    return highest(this.former.logStartOffset, this.former.bases[0])
+    return highest(this.expected.logStartOffset, this.expected.bases[0])
   }
 
   /**
@@ -202,12 +202,12 @@ export class OmittedOffsets extends MissingOffsets {
  */
 export function stillLostIn(
   fs: FileSystem,
-  root: string,
+  logDir: string,
 ): (topic: string, lost: LostOffsets) => boolean {
   return (topic, { partition, firstOffset, lastOffset }) => {
-    const path = join(root, partitionFolderName(topic, partition), logFileName(firstOffset))
+    const path = join(logDir, partitionDirName(topic, partition), logFileName(firstOffset))
     const isBack = ifIntact(() => {
-      for (const batch of fs.exists(path) ? believedHeaders(fs, path) : [])
+      for (const batch of fs.exists(path) ? uncheckedHeaders(fs, path) : [])
         return batch.baseOffset <= lastOffset && !isPlaceholder(batch)
       return false
     })

@@ -9,34 +9,34 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
   gapText,
-  isPastKeeping,
+  isPastKeepTime,
   isUnfinished,
   type MirroredTopicState,
   missingRecordNotes,
   unfinishedText,
 } from '../../internal-topics/placement/mirror-state.ts'
-import { offsetOfFileName, partitionFolderName } from '../../storage/index.ts'
+import { offsetOfFileName, partitionDirName } from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
-import { elsewhere, type Reading, type ReadRange } from '../locate/elsewhere.ts'
+import { elsewhereOmissions, type ReadScope, type RequestedRange } from '../locate/elsewhere.ts'
 import { absenceText } from './absence.ts'
-import { OmittedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from './mirror-gaps.ts'
+import { OmittedOffsets, mirrorStateOf, mirroredTopicAt, stillLostIn } from './mirror-gaps.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 
 /** The partitions of one topic of a mirror. */
 interface MirroredPaths {
   readonly state: MirroredTopicState
-  readonly root: string
+  readonly logDir: string
   readonly paths: readonly [PartitionPath, ...PartitionPath[]]
 }
 
 function mirroredAmong(partitions: readonly PartitionPath[]): MirroredPaths[] {
-  const inMirrors = partitions.filter((each) => mirrorAround(each) !== undefined)
-  const byTopic = Map.groupBy(inMirrors, ({ root, topic }) => `${root}/${topic}`)
+  const inMirrors = partitions.filter((each) => mirrorStateOf(each) !== undefined)
+  const byTopic = Map.groupBy(inMirrors, ({ logDir, topic }) => `${logDir}/${topic}`)
   return [...byTopic.values()].flatMap((own) => {
     const [first, ...others] = own.filter((each) => mirroredTopicAt(each) !== undefined)
     const state = first && mirroredTopicAt(first)
-    return first && state ? { state, root: first.root ?? '', paths: [first, ...others] } : []
+    return first && state ? { state, logDir: first.logDir ?? '', paths: [first, ...others] } : []
   })
 }
 
@@ -45,15 +45,15 @@ function mirroredAmong(partitions: readonly PartitionPath[]): MirroredPaths[] {
  * describes or changes their files.
  */
 export function mirrorGapNotes(partitions: readonly PartitionPath[]): string[] {
-  const byRoot = Map.groupBy(mirroredAmong(partitions), ({ root }) => root)
-  return [...byRoot].flatMap(([root, own]) => {
+  const byLogDir = Map.groupBy(mirroredAmong(partitions), ({ logDir }) => logDir)
+  return [...byLogDir].flatMap(([logDir, own]) => {
     const paths = own.flatMap(({ paths }) => paths)
     const names = new Set(paths.map(({ name }) => name))
     return missingRecordNotes(
       own.map(({ state }) => state),
       (topic, lost) =>
-        names.has(partitionFolderName(topic, lost.partition)) &&
-        paths.slice(0, 1).every(({ fs }) => stillLostIn(fs, root)(topic, lost)),
+        names.has(partitionDirName(topic, lost.partition)) &&
+        paths.slice(0, 1).every(({ fs }) => stillLostIn(fs, logDir)(topic, lost)),
     )
   })
 }
@@ -64,7 +64,7 @@ export function mirrorGapNotes(partitions: readonly PartitionPath[]): string[] {
  */
 export function unfinishedTopics(
   partitions: readonly PartitionPath[],
-  reading: Reading,
+  reading: ReadScope,
 ): Omission[] {
   const states = mirroredAmong(partitions)
     .filter(({ state }) => isUnfinished(state))
@@ -74,10 +74,10 @@ export function unfinishedTopics(
   const hint = states.every(({ records }) => records === 'deleted')
     ? 'the cluster has deleted the rest'
     : 'let "kafkats mirror" finish, or choose other topics'
-  return elsewhere([unfinishedText(states)], hint, reading)
+  return elsewhereOmissions([unfinishedText(states)], hint, reading)
 }
 
-function reachesEnd({ fs, dir, logNames }: PartitionPath, range: ReadRange): boolean {
+function reachesEnd({ fs, dir, logNames }: PartitionPath, range: RequestedRange): boolean {
   const { startAt, endOffset } = range
   if (endOffset === undefined || startAt === 'latest') return true
   const base = offsetOfFileName(logNames.at(-1) ?? '') ?? 0n
@@ -96,7 +96,7 @@ export function missedTombstones(path: PartitionPath): Omission[] {
   const error = new CorruptBatchError(
     `the mirror may have missed tombstones of ${path.name}, so the table may have deleted keys`,
     {
-      file: path.shown,
+      file: path.displayPath,
       kafkaError: undefined,
       hint: 'if the cluster still has the topic, read the mirror after its next run',
     },
@@ -110,19 +110,23 @@ export function missedTombstones(path: PartitionPath): Omission[] {
  */
 export function gapOmissions(
   partitions: readonly PartitionPath[],
-  { range = {}, otherwise }: Reading,
+  { range = {}, otherwise }: ReadScope,
 ): Omission[] {
   const { startAt, endOffset: to, endTimestamp } = range
   if (startAt === 'latest') return []
   const from = typeof startAt === 'bigint' ? startAt : undefined
   return partitions
-    .filter((path) => path.hasLog && mirrorAround(path) !== undefined)
+    .filter((path) => path.hasLog && mirrorStateOf(path) !== undefined)
     .flatMap((path) =>
       (ifIntact(() => new OmittedOffsets(path).within({ from, to, endTimestamp })) ?? [])
         .filter(({ evidence }) => evidence === 'mirror')
         .map((absence) => {
-          const details = { file: path.shown, kafkaError: undefined, hint: otherwise || undefined }
-          const error = new CorruptBatchError(absenceText(absence, path.shown), details)
+          const details = {
+            file: path.displayPath,
+            kafkaError: undefined,
+            hint: otherwise || undefined,
+          }
+          const error = new CorruptBatchError(absenceText(absence, path.displayPath), details)
           return omissionOf(error, 'lost')
         }),
     )
@@ -136,13 +140,13 @@ export function gapOmissions(
  */
 export function unplacedGapNotes(partitions: readonly PartitionPath[]): string[] {
   const states = mirroredAmong(partitions)
-    .filter(({ state, root, paths }) => {
+    .filter(({ state, logDir, paths }) => {
       const { records, lastGapTimestamp: ms } = state
       if (ms === null || isUnfinished(state)) return false
       if (state.lostOffsets?.some(({ timestamp }) => timestamp === ms) === true) return false
       if (records === 'deleted' || records === 'held') return true
       const isCut = paths.some(({ logNames }) => offsetOfFileName(logNames[0] ?? '') !== 0n)
-      return isCut && !isPastKeeping(paths[0].fs, root, state, ms)
+      return isCut && !isPastKeepTime(paths[0].fs, logDir, state, ms)
     })
     .map(({ state }) => state)
   return states.length === 0 ? [] : [gapText(states)]

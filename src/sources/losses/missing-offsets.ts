@@ -18,19 +18,19 @@ import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { type LogPlace, logPlace, type PartitionDir } from '../locate/log-place.ts'
-import { FormerLog } from '../locate/former-log.ts'
+import { ExpectedLog } from '../locate/former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
 import { isRepairBackup } from '../locate/repair-backup.ts'
 import {
-  hasPolicy,
+  hasConfiguredPolicy,
   isCompactionOff,
   isOnlyReplica,
   ownPolicyOf,
   policyOf,
   wasLeaderAt,
 } from './replica-facts.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeLayoutOf } from '../locate/resolve-path.ts'
 
 export type { OffsetSpan }
 
@@ -60,7 +60,7 @@ export type SegmentEnds = ReadonlyMap<bigint, bigint>
 export class MissingOffsets {
   readonly #log: LogPlace
   readonly #options: MissingOffsetsOptions
-  readonly #former: FormerLog
+  readonly #expected: ExpectedLog
   readonly #evidence: GapEvidence
   #knownPolicy: GapFacts['policy'] | undefined
   #hasGzipped: boolean | undefined
@@ -78,19 +78,19 @@ export class MissingOffsets {
     this.#log = logPlace({
       fs,
       dir: resolve(dir),
-      node: node ?? nodeAround(fs, dir),
+      node: node ?? nodeLayoutOf(fs, dir),
       keptStartOffset,
       isCleaned,
       isChosen,
     })
     this.#options = options
-    this.#former = new FormerLog(this.#log, 'last-read')
-    this.#evidence = new GapEvidence(this.#former, options.lastRewritten)
+    this.#expected = new ExpectedLog(this.#log, 'last-read')
+    this.#evidence = new GapEvidence(this.#expected, options.lastRewritten)
   }
 
   /** The expected log from the first listing, for a caller that reads the same log. */
-  get former(): FormerLog {
-    return this.#former
+  get expected(): ExpectedLog {
+    return this.#expected
   }
 
   /**
@@ -99,7 +99,7 @@ export class MissingOffsets {
    * of each segment are read.
    */
   within(range: Parameters<typeof reportedPart>[1] = {}, ends?: SegmentEnds): Absence[] {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     const after = bases.map((base, at) => {
       const to = bases[at + 1]
       if (range.to !== undefined && base >= range.to) return undefined
@@ -118,7 +118,7 @@ export class MissingOffsets {
    */
   before(to: bigint): Absence | undefined {
     const evidence = this.#evidence
-    if (to === this.#former.bases[0]) return this.atStart()
+    if (to === this.#expected.bases[0]) return this.atStart()
     if (evidence.segmentOf(to) !== to || to <= this.#localStart) return undefined
     const end = evidence.endOf(evidence.segmentOf(to - 1n))
     return end?.isClean === true ? this.between({ from: end.nextOffset, to }) : undefined
@@ -132,8 +132,8 @@ export class MissingOffsets {
     const log = this.#log
     const { config } = this.#options
     const found =
-      findEarlierStart(log, this.#former, config) &&
-      findEarlierStart(log, new FormerLog(log), config)
+      findEarlierStart(log, this.#expected, config) &&
+      findEarlierStart(log, new ExpectedLog(log), config)
     if (found === undefined || this.#isPart) return undefined
     const { from, to } = found
     return withGzipped(log, { from, to, where: 'start', ...judgeStart(found) })
@@ -154,12 +154,13 @@ export class MissingOffsets {
     // The metadata log may be large, so the replicas are looked up in it only if they can affect
     // the verdict.
     const isOnly = files.checkpoint !== 'after' && isOnlyReplica(this.#log)
-    const wasLeader = isOnly && wasLeaderAt(this.#log, this.#former.epochs, from)
+    const wasLeader = isOnly && wasLeaderAt(this.#log, this.#expected.epochs, from)
     const policy = this.#policy
     const mayBeInPass =
       policy !== 'delete' &&
       ((policy === 'compacted' && this.#evidence.mayBeInPass(gap, files)) ||
-        (files.snapshot !== 'none' && this.#evidence.isPassed(gap, { ...files, wasLeader }))) &&
+        (files.snapshot !== 'none' &&
+          this.#evidence.hasCleanerPassed(gap, { ...files, wasLeader }))) &&
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
     const isInFirstPass = (): boolean =>
@@ -167,7 +168,7 @@ export class MissingOffsets {
     const verdict = judgeGap({ ...facts, mayBeInPass: mayBeInPass || isInFirstPass() })
     if (verdict.fate === 'removed' || facts.isIndexed)
       return this.#withGzipped({ from, to, where, ...verdict })
-    if (this.#former.isCleanedByNow(to))
+    if (this.#expected.isCleanedByNow(to))
       return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
     if (this.#log.isChosen === true) return { from, to, where, fate: 'unknown', evidence: 'chosen' }
     return this.#withGzipped({ from, to, where, ...verdict })
@@ -180,14 +181,15 @@ export class MissingOffsets {
    */
   atEnd(logEndOffset = this.#readEnd(), isDamaged = false): Absence | undefined {
     if (logEndOffset === undefined) return undefined
-    if (this.#endOf(this.#former, logEndOffset, isDamaged) === undefined) return undefined
-    const former = new FormerLog(this.#log)
-    if (isLogInUse(former.fs, former.dir, former.root?.root)) return undefined
-    const last = former.bases.at(-1)
-    if (isDamaged || last === undefined) return this.#endOf(former, logEndOffset, true)
-    const end = segmentEndOf(former.fs, former.dir, last) ?? wholeEndOf(former.fs, former.dir, last)
+    if (this.#endOf(this.#expected, logEndOffset, isDamaged) === undefined) return undefined
+    const expected = new ExpectedLog(this.#log)
+    if (isLogInUse(expected.fs, expected.dir, expected.logDirState?.logDir)) return undefined
+    const last = expected.bases.at(-1)
+    if (isDamaged || last === undefined) return this.#endOf(expected, logEndOffset, true)
+    const end =
+      segmentEndOf(expected.fs, expected.dir, last) ?? wholeEndOf(expected.fs, expected.dir, last)
     if (end === undefined || end.nextOffset > logEndOffset) return undefined
-    return this.#endOf(former, logEndOffset, !end.isClean)
+    return this.#endOf(expected, logEndOffset, !end.isClean)
   }
 
   /**
@@ -195,7 +197,7 @@ export class MissingOffsets {
    * offsets that they lack are not among the absences.
    */
   brokenSegments(): bigint[] {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     const start = this.#localStart
     return bases.filter(
       (base, at) => (bases[at + 1] ?? 0n) > start && this.#evidence.endOf(base)?.isClean !== true,
@@ -207,7 +209,7 @@ export class MissingOffsets {
    * from a segment that was removed on purpose.
    */
   isLostSegment(base: bigint): boolean {
-    const { bases, lostBases } = this.#former
+    const { bases, lostBases } = this.#expected
     if (positionAmong(lostBases, base) < 0) return false
     const [before, to] = [this.#evidence.segmentOf(base), firstAbove(bases, base)]
     // An unfinished split of a segment with too many offsets leaves an index whose base offset lies
@@ -239,11 +241,11 @@ export class MissingOffsets {
    * active segment, so that a repair must not bring them back. Returns undefined if it has not.
    */
   compactionAt({ from, to }: OffsetSpan): 'certain' | 'possible' | undefined {
-    const { cleanedTo } = this.#former
+    const { cleanedTo } = this.#expected
     const { config, lastRewritten = -1n } = this.#options
     const evidence = this.#evidence
     // The cleaner has left its gaps even if the topic is not compacted any more.
-    if (from < this.#former.compactedBelow) return 'certain'
+    if (from < this.#expected.compactedBelow) return 'certain'
     const policy = (this.#ownPolicy ??= ownPolicyOf(this.#log, config))
     if (policy === 'delete') return undefined
     // A follower copies the gaps of its leader, whatever its own cleaner has done.
@@ -261,7 +263,7 @@ export class MissingOffsets {
    * is not listed again for each gap.
    */
   #withGzipped(absence: Absence): Absence {
-    this.#hasGzipped ??= hasGzipped(this.#former.names)
+    this.#hasGzipped ??= hasGzipped(this.#expected.names)
     return this.#hasGzipped ? withGzipped(this.#log, absence) : absence
   }
 
@@ -274,7 +276,7 @@ export class MissingOffsets {
   }
 
   get #policy(): GapFacts['policy'] {
-    if (this.#former.cleanedTo !== undefined) return 'compacted'
+    if (this.#expected.cleanedTo !== undefined) return 'compacted'
     return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
   }
 
@@ -284,24 +286,24 @@ export class MissingOffsets {
    * directory changes.
    */
   #isInFirstPass(gap: OffsetSpan): boolean {
-    if (hasPolicy(this.#log, this.#options.config)) return false
+    if (hasConfiguredPolicy(this.#log, this.#options.config)) return false
     if (this.#evidence.isInFirstPass(gap)) return true
     const mtimeMs = this.#log.fs.stat(this.#log.dir)?.mtimeMs
     if (this.#relisted === undefined || this.#relisted.mtimeMs !== mtimeMs) {
-      const evidence = new GapEvidence(new FormerLog(this.#log), this.#options.lastRewritten)
+      const evidence = new GapEvidence(new ExpectedLog(this.#log), this.#options.lastRewritten)
       this.#relisted = { mtimeMs, evidence }
     }
     return this.#relisted.evidence.isInFirstPass(gap)
   }
 
   #readEnd(): bigint | undefined {
-    const { fs, dir, bases } = this.#former
+    const { fs, dir, bases } = this.#expected
     const last = bases.at(-1)
     return last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
   }
 
-  #endOf(former: FormerLog, end: bigint, hasBadBytes: boolean): Absence | undefined {
-    const found = findLaterEnd(this.#log, former, end, hasBadBytes)
+  #endOf(expected: ExpectedLog, end: bigint, hasBadBytes: boolean): Absence | undefined {
+    const found = findLaterEnd(this.#log, expected, end, hasBadBytes)
     const from = highest(end, this.#localStart)
     if (found === undefined || found.to <= from || this.#isPart) return undefined
     return withGzipped(this.#log, { from, to: found.to, where: 'end', ...judgeEnd(found) })
@@ -313,6 +315,6 @@ export class MissingOffsets {
    * (sources/tiered/remote-log.ts).
    */
   get #localStart(): bigint {
-    return highest(this.#former.logStartOffset, this.#log.origin.remotePart?.localLogStartOffset)
+    return highest(this.#expected.logStartOffset, this.#log.origin.remotePart?.localLogStartOffset)
   }
 }

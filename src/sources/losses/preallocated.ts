@@ -8,16 +8,16 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
-  dataRootOf,
+  logDirOf,
   isLogInUse,
   logFileName,
   segmentBases,
   ZerosError,
 } from '../../storage/index.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeLayoutOf } from '../locate/resolve-path.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { topicOf } from './replica-facts.ts'
+import { topicOfDir } from './replica-facts.ts'
 
 /**
  * Space that a broker has preallocated. `note` tells the user about this assumption, and is
@@ -37,7 +37,7 @@ export function findUnusedSpace(log: PartitionDir, error: KafkatsError): UnusedS
   return ifIntact(() => {
     if (!isPreallocated(log, basename(file))) return undefined
     const dir = resolve(log.dir)
-    if (isLogInUse(log.fs, dir, dataRootOf(log.fs, dir))) return { note: undefined }
+    if (isLogInUse(log.fs, dir, logDirOf(log.fs, dir))) return { note: undefined }
     if (new MissingOffsets(log).atEnd()?.fate === 'lost') return undefined
     return {
       note: `the zeros from byte ${position} of ${file} on are taken for preallocated space`,
@@ -56,9 +56,9 @@ export function isPreallocated(log: PartitionDir, name: string): boolean {
   if (name !== last) return false
   const sizeOf = (each: string): number => fs.stat(join(dir, each))?.size ?? 0
   // Closing a log trims its active segment.
-  const root = dataRootOf(fs, dir)
-  if (root !== undefined && fs.exists(join(root, CLEAN_SHUTDOWN_NAME))) return false
-  const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
+  const logDir = logDirOf(fs, dir)
+  if (logDir !== undefined && fs.exists(join(logDir, CLEAN_SHUTDOWN_NAME))) return false
+  const configs = (log.node ?? nodeLayoutOf(fs, dir))?.effectiveConfigsOf(topicOfDir(log))
   return isPreallocatedSize(sizeOf(name), configs, () =>
     before === undefined ? 0 : sizeOf(before),
   )

@@ -8,7 +8,7 @@ import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { txnIndexFileName } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import type { FormerLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
 
 /**
  * The limits on the number of keys and on the bytes that are read on each side of the cleaner's
@@ -28,21 +28,21 @@ interface KeyedRecord {
  * search finds no proof. The proof is a key that recurs above the cleaner's checkpoint: a cleaner
  * that had mapped the later record would have removed the earlier one.
  */
-export function findCleanerLimit(former: FormerLog): bigint | undefined {
-  const firstDirty = highest(former.logStartOffset, former.cleanedTo)
+export function findCleanerLimit(expected: ExpectedLog): bigint | undefined {
+  const firstDirty = highest(expected.logStartOffset, expected.cleanedTo)
   return ifIntact(() => {
     const [clean, dirty] = [new Set<string>(), new Set<string>()]
-    for (const { key, offset } of keyedRecords(former, former.logStartOffset)) {
+    for (const { key, offset } of keyedRecords(expected, expected.logStartOffset)) {
       if (offset >= firstDirty) break
       clean.add(key)
     }
     let previous = firstDirty - 1n
-    for (const { key, offset, isTransactional } of keyedRecords(former, firstDirty)) {
+    for (const { key, offset, isTransactional } of keyedRecords(expected, firstDirty)) {
       // The records that supersede those of an emptied segment follow it, so even a full offset map
       // has reached the first record after that segment. Aborted records, however, are removed
       // without being superseded.
       if (!isTransactional && (clean.has(key) || dirty.has(key)))
-        return hasAbortsAfter(former, previous) ? offset : previous
+        return hasAbortsAfter(expected, previous) ? offset : previous
       if (dirty.has(key)) return offset
       dirty.add(key)
       previous = offset
@@ -51,13 +51,13 @@ export function findCleanerLimit(former: FormerLog): bigint | undefined {
   })
 }
 
-function hasAbortsAfter({ fs, dir, bases }: FormerLog, offset: bigint): boolean {
+function hasAbortsAfter({ fs, dir, bases }: ExpectedLog, offset: bigint): boolean {
   return bases.some(
     (base) => base > offset && (fs.stat(join(dir, txnIndexFileName(base)))?.size ?? 0) > 0,
   )
 }
 
-function* keyedRecords({ fs, dir }: FormerLog, startOffset: bigint): Generator<KeyedRecord> {
+function* keyedRecords({ fs, dir }: ExpectedLog, startOffset: bigint): Generator<KeyedRecord> {
   let [count, bytes] = [0, 0]
   for (const event of new PartitionWalk(readOnlyContext(fs, dir), { read: 'whole', startOffset })) {
     if (event.kind !== 'batch' || event.batch.isControl) continue

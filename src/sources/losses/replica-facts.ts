@@ -18,12 +18,12 @@ import {
   type EpochEntry,
   type GapFacts,
   MIRROR_NAME,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
 
-export function topicOf({ dir }: PartitionDir): string {
-  return parsePartitionFolder(basename(dir))?.topic ?? ''
+export function topicOfDir({ dir }: PartitionDir): string {
+  return parsePartitionDir(basename(dir))?.topic ?? ''
 }
 
 /**
@@ -33,7 +33,7 @@ export function topicOf({ dir }: PartitionDir): string {
  */
 export function policyOf(log: PartitionDir, given: ConfigProperties = {}): GapFacts['policy'] {
   const own = ownPolicyOf(log, given)
-  const topic = topicOf(log)
+  const topic = topicOfDir(log)
   if (own === 'compacted' || topic === METADATA_TOPIC || 'cleanup.policy' in given) return own
   const node = log.node?.withClusterFor(topic)
   const mirrored = mirroredTopicOf(log)
@@ -50,7 +50,7 @@ export function policyOf(log: PartitionDir, given: ConfigProperties = {}): GapFa
  */
 export function ownPolicyOf(log: PartitionDir, given: ConfigProperties = {}): GapFacts['policy'] {
   const { fs, node = new NodeLayout([], { fs }) } = log
-  const topic = topicOf(log)
+  const topic = topicOfDir(log)
   if (topic === METADATA_TOPIC) return 'cleanup.policy' in given ? 'delete' : 'unknown'
   if (node.compactionOf(topic, given) !== undefined || node.wasCleaned(topic)) return 'compacted'
   if ('cleanup.policy' in given) return 'delete'
@@ -62,9 +62,9 @@ export function ownPolicyOf(log: PartitionDir, given: ConfigProperties = {}): Ga
  * Whether a known config sets `cleanup.policy`, so that the default in a broker's properties file
  * cannot apply.
  */
-export function hasPolicy(log: PartitionDir, given: ConfigProperties = {}): boolean {
-  const node = log.node?.withClusterFor(topicOf(log))
-  const configs = node?.effectiveConfigsOf(topicOf(log), given)
+export function hasConfiguredPolicy(log: PartitionDir, given: ConfigProperties = {}): boolean {
+  const node = log.node?.withClusterFor(topicOfDir(log))
+  const configs = node?.effectiveConfigsOf(topicOfDir(log), given)
   return 'cleanup.policy' in given || configs?.get('cleanup.policy').value !== undefined
 }
 
@@ -73,11 +73,11 @@ export function hasPolicy(log: PartitionDir, given: ConfigProperties = {}): bool
  * before.
  */
 export function isCompactionOff(log: PartitionDir, given?: ConfigProperties): boolean {
-  return log.node !== undefined && log.node.compactionOf(topicOf(log), given) === undefined
+  return log.node !== undefined && log.node.compactionOf(topicOfDir(log), given) === undefined
 }
 
 export function isOnlyReplica(log: PartitionDir): boolean {
-  return stateOf(log)?.replicas.length === 1
+  return partitionStateOf(log)?.replicas.length === 1
 }
 
 /**
@@ -89,7 +89,7 @@ export function wasLeaderAt(
   epochs: readonly EpochEntry[],
   offset: bigint,
 ): boolean {
-  const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
+  const { topic = '', partition = -1 } = parsePartitionDir(basename(log.dir)) ?? {}
   const { epoch = -1 } = epochs.findLast(({ startOffset }) => startOffset <= offset) ?? {}
   const since = log.node?.withClusterFor(topic).assignmentEpochOf({ topic, partition })
   return since !== undefined && epoch >= since
@@ -100,7 +100,7 @@ export function wasLeaderAt(
  * offsets below its high watermark.
  */
 export function isInSync(log: PartitionDir): boolean {
-  const { replicas = [], isr = [], eligibleLeaderReplicas = [] } = stateOf(log) ?? {}
+  const { replicas = [], isr = [], eligibleLeaderReplicas = [] } = partitionStateOf(log) ?? {}
   const { nodeId = -1 } = logDirectoryAt(log.fs, dirname(log.dir)).meta ?? {}
   return replicas.length === 1 || [...isr, ...eligibleLeaderReplicas].includes(nodeId)
 }
@@ -120,7 +120,7 @@ export function hasRemoteOffsets(
 
 function mirroredTopicOf(log: PartitionDir): MirroredTopicState | undefined {
   return readMirrorState(log.fs, dirname(log.dir))?.topics.find(
-    ({ topic }) => topic === topicOf(log),
+    ({ topic }) => topic === topicOfDir(log),
   )
 }
 
@@ -129,8 +129,8 @@ function mirroredTopicOf(log: PartitionDir): MirroredTopicState | undefined {
  * (a copy of a cluster that `kafkats mirror` keeps), which acts as a follower although its own
  * metadata log makes it the only replica.
  */
-export function stateOf(log: PartitionDir): PartitionState | undefined {
-  const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
+export function partitionStateOf(log: PartitionDir): PartitionState | undefined {
+  const { topic = '', partition = -1 } = parsePartitionDir(basename(log.dir)) ?? {}
   if (topic === METADATA_TOPIC || log.fs.exists(join(dirname(log.dir), MIRROR_NAME)))
     return undefined
   return log.node?.withClusterFor(topic).topic(topic)?.partitions.get(partition)

@@ -5,7 +5,7 @@
  */
 import { join, resolve } from 'node:path'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { type KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
@@ -15,24 +15,24 @@ import {
   diskFileSystem,
   ensureLossAccepted,
   type FileSystem,
-  freeLogsIn,
+  freelyNamedLogsIn,
   hasMounts,
-  isDataRoot,
-  isLivePartitionFolder,
-  lockDataRoot,
-  parsePartitionFolder,
+  isLogDir,
+  isLivePartitionDir,
+  lockLogDir,
+  parsePartitionDir,
   refillHint,
   type PlannedLoss,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
 import { needsConsent, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
-import { FormerLog } from '../locate/former-log.ts'
+import { ExpectedLog } from '../locate/former-log.ts'
 import { lostLogs } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { PassedOverSearch } from '../locate/passed-over.ts'
-import { passedOverNotes } from '../locate/passed-over-note.ts'
-import { type PartitionPath, partitionPath, shownOn } from '../locate/resolve-path.ts'
+import { SkippedEntrySearch } from '../locate/passed-over.ts'
+import { skippedEntryNotes } from '../locate/passed-over-note.ts'
+import { type PartitionPath, partitionPath, toDisplayText } from '../locate/resolve-path.ts'
 import { partitionsAt, Source } from '../locate/source.ts'
 import { type Omission, readOrOmit, refuse } from '../omission.ts'
 
@@ -40,11 +40,11 @@ import { type Omission, readOrOmit, refuse } from '../omission.ts'
  * Returns the proven losses of all topics in a log directory, except the metadata log. Call it
  * before the logs are loaded, which removes the evidence.
  */
-export function lossesInRoot(
+export function lossesInLogDir(
   fs: FileSystem,
-  root: string,
+  logDir: string,
 ): (TopicPartition & Absence & { readonly isWholeLog: boolean })[] {
-  const source = new Source(fs, [root])
+  const source = new Source(fs, [logDir])
   const inLogs = source.named
     .flatMap(partitionsAt)
     .filter(({ topic, hasLog }) => topic !== METADATA_TOPIC && hasLog)
@@ -84,7 +84,7 @@ export interface Unserved {
    * might remove the proof of a loss. `isLoaded` says by directory name whether the broker loads a
    * partition.
    */
-  readonly requireJudged: (isLoaded: (folder: string) => boolean) => void
+  readonly requireJudged: (isLoaded: (dirName: string) => boolean) => void
 }
 
 /**
@@ -93,50 +93,55 @@ export interface Unserved {
  * @param isThorough whether every log is examined completely
  */
 export function findUnserved(
-  root: string,
-  node = new NodeLayout([resolve(root)], { fs: diskFileSystem }),
+  logDir: string,
+  node = new NodeLayout([resolve(logDir)], { fs: diskFileSystem }),
   isThorough = false,
 ): Unserved {
   const { fs } = node
-  const names = ifIntact(() => fs.list(root)) ?? []
+  const names = ifIntact(() => fs.list(logDir)) ?? []
   // The broker itself reports the logs that are not named like partitions.
-  const freeLogs = freeLogsIn(fs, root, names).map((name) => resolve(root, name))
-  const search = new PassedOverSearch(fs, [resolve(root), ...freeLogs])
+  const freeLogs = freelyNamedLogsIn(fs, logDir, names).map((name) => resolve(logDir, name))
+  const search = new SkippedEntrySearch(fs, [resolve(logDir), ...freeLogs])
   search.addEntries(
-    root,
-    names.filter((name) => parsePartitionFolder(name) === undefined),
+    logDir,
+    names.filter((name) => parsePartitionDir(name) === undefined),
   )
   const unjudged = new Map<string, Omission>()
-  const absences = names.filter(isLivePartitionFolder).flatMap((folder) => {
-    const dir = join(root, folder)
-    const onOmission = (omission: Omission): void => void unjudged.set(folder, omission)
+  const absences = names.filter(isLivePartitionDir).flatMap((dirName) => {
+    const dir = join(logDir, dirName)
+    const onOmission = (omission: Omission): void => void unjudged.set(dirName, omission)
     const found = readOrOmit(onOmission, () => {
       const missing = new MissingOffsets({ fs, dir, node })
-      const path = partitionPath(fs, resolve(dir), dir, node, missing.former)
+      const path = partitionPath(fs, resolve(dir), dir, node, missing.expected)
       search.addResolved(path)
       return hiddenByLoading(missing, isThorough).map((absence) => ({ path, absence }))
     })
     return found ?? []
   })
   const gone =
-    !isDataRoot(fs, root) || node.absentPartitions().length === 0
+    !isLogDir(fs, logDir) || node.absentPartitions().length === 0
       ? []
-      : lostLogs(new Source(fs, [root]), () => true).filter(({ path }) => !fs.exists(path.dir))
+      : lostLogs(new Source(fs, [logDir]), () => true).filter(({ path }) => !fs.exists(path.dir))
   return {
-    notes: passedOverNotes(fs, search.found),
+    notes: skippedEntryNotes(fs, search.found),
     absences: [...absences, ...gone],
     requireJudged: (isLoaded) => {
-      for (const [folder, omission] of unjudged) if (isLoaded(folder)) refuse(omission)
+      for (const [dirName, omission] of unjudged) if (isLoaded(dirName)) refuse(omission)
     },
   }
 }
 
 function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly Absence[] {
-  if (missing.former.bases.length === 0) return reportedPart(missing.atEnd(0n))
+  if (missing.expected.bases.length === 0) return reportedPart(missing.atEnd(0n))
   if (isThorough || losesProof(missing)) return missing.within()
-  const { bases, snapshots, root } = missing.former
+  const { bases, snapshots, logDirState } = missing.expected
   // Without a file that names an offset in the last segment, reading that segment could prove nothing.
-  const named = highest(0n, snapshots.at(-1), root?.recoveryPoint, root?.highWatermark)
+  const named = highest(
+    0n,
+    snapshots.at(-1),
+    logDirState?.recoveryPoint,
+    logDirState?.highWatermark,
+  )
   if (named <= (bases.at(-1) ?? 0n)) return []
   // The broker itself reports a log that is only possibly too short.
   return reportedPart(missing.atEnd()).filter(({ fate }) => fate === 'lost')
@@ -157,16 +162,16 @@ export function lossesNeedingConsent(
   const hint = '--accept-loss lets consumers pass them'
   return (range) =>
     (ifIntact(() => missing.within(range)) ?? [])
-      .filter((absence) => needsConsent(absence, missing.former))
+      .filter((absence) => needsConsent(absence, missing.expected))
       .map((absence) => ({
         ...absence,
-        error: new LossNotAcceptedError(`${absenceNote(absence, shownOn(fs, dir))}; ${hint}`),
+        error: new LossNotAcceptedError(`${absenceNote(absence, toDisplayText(fs, dir))}; ${hint}`),
       }))
 }
 
 /** Words the note on an absence, for a broker that starts in spite of it. */
 export function unservedNote({ path, absence }: LogAbsence): string {
-  return absenceNote(absence, path.shown)
+  return absenceNote(absence, path.displayPath)
 }
 
 /**
@@ -187,9 +192,9 @@ export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): v
 /** Converts the absences that need consent to planned losses. */
 export function plannedLossesOf(absences: readonly LogAbsence[]): PlannedLoss[] {
   return absences.filter(logNeedsConsent).map(({ path, absence }) => ({
-    dir: path.shown,
+    dir: path.displayPath,
     records: 0,
-    lost: [lostOffsetsOf(absence, path.shown)],
+    lost: [lostOffsetsOf(absence, path.displayPath)],
   }))
 }
 
@@ -198,13 +203,13 @@ export function plannedLossesOf(absences: readonly LogAbsence[]): PlannedLoss[] 
  * reported again. Loading the logs would leave some of that proof behind. The log directory is
  * locked meanwhile.
  */
-export function giveUpLost(root: string, absences: readonly LogAbsence[]): void {
+export function giveUpLost(logDir: string, absences: readonly LogAbsence[]): void {
   const lost = absences.filter(
-    (each) => each.path.name !== METADATA_FOLDER && logNeedsConsent(each),
+    (each) => each.path.name !== METADATA_DIR_NAME && logNeedsConsent(each),
   )
   const logs = new Map(lost.map(({ path }) => [path.dir, path]))
   if (logs.size === 0) return
-  const lock = lockDataRoot(diskFileSystem, root, { brokerIsStopped: true })
+  const lock = lockLogDir(diskFileSystem, logDir, { brokerIsStopped: true })
   try {
     for (const path of logs.values()) new WriterLosses(path).giveUp(diskFileSystem)
   } finally {
@@ -213,7 +218,7 @@ export function giveUpLost(root: string, absences: readonly LogAbsence[]): void 
 }
 
 function logNeedsConsent({ path, absence }: LogAbsence): boolean {
-  return absence.evidence === 'directory' || needsConsent(absence, new FormerLog(path))
+  return absence.evidence === 'directory' || needsConsent(absence, new ExpectedLog(path))
 }
 
 /**
@@ -221,7 +226,7 @@ function logNeedsConsent({ path, absence }: LogAbsence): boolean {
  * producer snapshots that have no segment, and the leader epochs before the first segment.
  */
 function losesProof(missing: MissingOffsets): boolean {
-  const { bases, lostBases, snapshots } = missing.former
+  const { bases, lostBases, snapshots } = missing.expected
   const isInLostGap = (snapshot: bigint): boolean => {
     const at = countUpTo(bases, snapshot)
     const next = bases[at]

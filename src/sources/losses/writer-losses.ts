@@ -1,11 +1,11 @@
 import { basename, join, resolve } from 'node:path'
 import { firstAbove, lastUpTo } from '../../base/collections/count-while.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
 import {
   type ConfigProperties,
-  dataRootOf,
+  logDirOf,
   endPositionOf,
   type FileSystem,
   logFileName,
@@ -13,7 +13,7 @@ import {
   lowerEndCheckpoints,
   offsetIndexFileName,
   offsetOfFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   readingContext,
   replaceFile,
   restoreModified,
@@ -25,7 +25,7 @@ import {
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { endsWithAddedMarker } from '../scan/segment-probes.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
-import type { FormerLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
 import { type Absence, absenceNote, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
@@ -41,27 +41,27 @@ export class WriterLosses {
   /** The absences that a writer may give up only with the user's consent. */
   readonly proven: readonly Absence[]
   readonly #dir: string
-  readonly #shown: string
+  readonly #displayPath: string
   readonly #config: ConfigProperties | undefined
 
   /** @param config the topic's configs as the user has stated them */
-  constructor(log: PartitionDir & { readonly shown?: string }, config?: ConfigProperties) {
+  constructor(log: PartitionDir & { readonly displayPath?: string }, config?: ConfigProperties) {
     this.#dir = resolve(log.dir)
-    this.#shown = log.shown ?? log.dir
+    this.#displayPath = log.displayPath ?? log.dir
     this.#config = config
     const missing = ifIntact(() => new MissingOffsets(log, { config }))
     const find = (): Absence[] | undefined =>
-      missing?.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing?.within()
+      missing?.expected.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing?.within()
     this.missing = missing
     this.absences = ifIntact(find) ?? []
     this.proven = this.absences.filter(
-      (each) => missing !== undefined && needsConsent(each, missing.former),
+      (each) => missing !== undefined && needsConsent(each, missing.expected),
     )
   }
 
   /** One note for each absence. */
   get notes(): string[] {
-    return this.absences.map((each) => absenceNote(each, this.#shown))
+    return this.absences.map((each) => absenceNote(each, this.#displayPath))
   }
 
   /**
@@ -82,7 +82,7 @@ export class WriterLosses {
     const end = isCut ? ifIntact(() => this.#findLossAfter(tried.logEndOffset)) : undefined
     const before = [...this.proven, ...inner]
     const all = end ? [...before.filter(({ to }) => to <= end.from), end] : before
-    return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#shown))
+    return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#displayPath))
   }
 
   /**
@@ -92,7 +92,7 @@ export class WriterLosses {
   #lossesBetween({ cuts, logEndOffset, onlyZeros }: TriedLog): Absence[] {
     const { missing } = this
     if (missing === undefined) return []
-    const { fs, dir, bases, logStartOffset } = missing.former
+    const { fs, dir, bases, logStartOffset } = missing.expected
     return cuts.flatMap(({ file }) => {
       const base = offsetOfFileName(basename(file)) ?? 0n
       const to = firstAbove(bases, base)
@@ -112,11 +112,11 @@ export class WriterLosses {
   #findLossAfter(from: bigint): Absence | undefined {
     if (this.missing === undefined) return undefined
     const absence = this.missing.atEnd(from, true)
-    if (absence !== undefined && needsConsent(absence, this.missing.former)) return absence
+    if (absence !== undefined && needsConsent(absence, this.missing.expected)) return absence
     // The recovery point that kafkats stores in a partition's own checkpoint counts only while the
     // header of its batch is still there.
-    const { fs, dir, root } = this.missing.former
-    const batch = storedOffsetsOf(fs, dir, root).stored?.recoveryPoint?.batch
+    const { fs, dir, logDirState } = this.missing.expected
+    const batch = storedOffsetsOf(fs, dir, logDirState).stored?.recoveryPoint?.batch
     if (batch === undefined || batch.lastOffset < from) return undefined
     if (endPositionOf(fs, dir, batch) === undefined) return undefined
     return { from, to: batch.lastOffset + 1n, where: 'end', fate: 'lost', evidence: 'closed' }
@@ -127,19 +127,19 @@ export class WriterLosses {
    * not reported again. The caller must have locked the partition, and opens it next.
    */
   giveUp(fs: FileSystem, isAsked: (absence: Absence) => boolean = () => true): void {
-    const former = this.missing?.former
-    if (former === undefined) return
+    const expected = this.missing?.expected
+    if (expected === undefined) return
     const dir = this.#dir
-    const root = dataRootOf(fs, dir)
+    const logDir = logDirOf(fs, dir)
     for (const { from, where, gzipped } of this.proven.filter(isAsked)) {
       if (where === 'start' || gzipped !== undefined) continue
       // Opening rebuilds an index that is missing, but trusts one that names lost offsets.
-      const base = lastUpTo(former.bases, from)
-      if (base !== undefined && former.indexedBeyond(base, from) !== undefined)
+      const base = lastUpTo(expected.bases, from)
+      if (base !== undefined && expected.indexedBeyond(base, from) !== undefined)
         fs.remove(join(dir, offsetIndexFileName(base)))
       if (where === 'end') {
-        if (root !== undefined) lowerEndCheckpoints(fs, { root, folder: basename(dir) }, from)
-      } else if (root !== undefined || this.#config?.['cleanup.policy'] !== undefined) {
+        if (logDir !== undefined) lowerEndCheckpoints(fs, { logDir, dirName: basename(dir) }, from)
+      } else if (logDir !== undefined || this.#config?.['cleanup.policy'] !== undefined) {
         // If the topic's policy is known, the gap itself proves the loss, so it is marked as
         // accepted.
         if (base === undefined || !endsWithAddedMarker(fs, dir, base)) markGap(fs, dir, from)
@@ -152,20 +152,20 @@ export class WriterLosses {
  * Whether a writer needs the user's consent to give up the offsets. It does for a proven loss,
  * except in a `-delete` or `-stray` directory, and except for a tail that was never synced.
  */
-export function needsConsent(absence: Absence, former: FormerLog): boolean {
-  const name = basename(former.dir)
-  const { suffix } = parsePartitionFolder(name) ?? {}
+export function needsConsent(absence: Absence, expected: ExpectedLog): boolean {
+  const name = basename(expected.dir)
+  const { suffix } = parsePartitionDir(name) ?? {}
   if (absence.fate !== 'lost' || suffix === '-delete' || suffix === '-stray') return false
   // A KRaft snapshot may replace the start of the metadata log.
-  if (absence.where === 'start') return name !== METADATA_FOLDER
+  if (absence.where === 'start') return name !== METADATA_DIR_NAME
   const mayBeTail =
-    absence.where === 'end' && absence.gzipped === undefined && former.bases.length > 0
-  return !mayBeTail || wasSynced(former, absence.from)
+    absence.where === 'end' && absence.gzipped === undefined && expected.bases.length > 0
+  return !mayBeTail || wasSynced(expected, absence.from)
 }
 
-export function lostOffsetsOf(absence: Absence, shown: string): LostOffsets {
+export function lostOffsetsOf(absence: Absence, displayPath: string): LostOffsets {
   const { from, to } = absence
-  return { firstOffset: from, lastOffset: to - 1n, message: absenceNote(absence, shown) }
+  return { firstOffset: from, lastOffset: to - 1n, message: absenceNote(absence, displayPath) }
 }
 
 /**
@@ -186,10 +186,10 @@ export function markGap(fs: FileSystem, dir: string, from: bigint): void {
  * no such proof: Kafka stores it without syncing the log, so an ordinary power cut leaves it beyond
  * the end.
  */
-function wasSynced({ root, snapshots, lostBases }: FormerLog, end: bigint): boolean {
+function wasSynced({ logDirState, snapshots, lostBases }: ExpectedLog, end: bigint): boolean {
   return (
-    root?.cleanShutdown === true ||
-    (root?.recoveryPoint ?? 0n) > end ||
+    logDirState?.cleanShutdown === true ||
+    (logDirState?.recoveryPoint ?? 0n) > end ||
     (snapshots.at(-1) ?? 0n) > end ||
     (lostBases.at(-1) ?? -1n) >= end
   )

@@ -7,13 +7,18 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import {
   isFolder,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  parsePartitionFolder,
+  parsePartitionDir,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
 } from '../../storage/index.ts'
-import { Bucket, type BucketPartition, segmentsIn, segmentsOf } from '../tiered/bucket.ts'
+import {
+  Bucket,
+  type BucketPartition,
+  remoteSegmentsIn,
+  remoteSegmentsOf,
+} from '../tiered/bucket.ts'
 import {
   EPOCHS_SUFFIX,
   INDEXES_SUFFIX,
@@ -23,7 +28,7 @@ import {
 } from '../tiered/object-names.ts'
 import { PartitionView } from '../tiered/partition-view.ts'
 import type { RemoteContext } from '../tiered/remote-segment.ts'
-import { remoteFile, segmentFileName, segmentFiles } from '../tiered/segment-files.ts'
+import { remoteFile, segmentFileName, remoteSegmentFiles } from '../tiered/segment-files.ts'
 import type { TieredParent } from '../tiered/tiered-mount.ts'
 import type { StoreMounts } from './store-mounts.ts'
 import { isOrdinary } from './store-paths.ts'
@@ -32,7 +37,7 @@ import type { TopicSelection } from '../locate/topic-selection.ts'
 const ALONE_NOTE =
   'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and transactions that are open at the end are undecided. To read the whole log, name a log directory and give the bucket to --remote'
 
-export interface AloneOptions {
+export interface StandaloneBucketOptions {
   readonly context: RemoteContext
   /** The only topics that will be read, or undefined for all. */
   readonly topics: TopicSelection | undefined
@@ -44,14 +49,18 @@ export interface AloneOptions {
  * Recognizes the paths that name tiered storage, and registers virtual directories for them. A
  * directory in a bucket becomes a directory of partition directories.
  */
-export class BucketsAlone {
+export class StandaloneBuckets {
   readonly #stores: StoreMounts
   readonly #parents: Map<string, TieredParent>
-  readonly #options: AloneOptions
+  readonly #options: StandaloneBucketOptions
   readonly #buckets = new Map<string, Bucket>()
 
   /** @param parents the map, keyed by absolute path, to which the virtual directories are added */
-  constructor(stores: StoreMounts, parents: Map<string, TieredParent>, options: AloneOptions) {
+  constructor(
+    stores: StoreMounts,
+    parents: Map<string, TieredParent>,
+    options: StandaloneBucketOptions,
+  ) {
     this.#stores = stores
     this.#parents = parents
     this.#options = options
@@ -62,39 +71,39 @@ export class BucketsAlone {
    * storage.
    * @returns the path to use in place of the given one
    */
-  show(path: string): string {
+  mount(path: string): string {
     const { fs } = this.#stores
     const absolute = resolve(path)
     if (isOrdinary(absolute, fs)) return path
     if (isFolder(fs, absolute))
-      return this.#showUploads(absolute) ? path : this.#showDirectory(path)
-    if (fs.exists(absolute)) return this.#showObject(path)
+      return this.#mountUploads(absolute) ? path : this.#mountDirectory(path)
+    if (fs.exists(absolute)) return this.#mountObject(path)
     // The path does not exist, so it may name a virtual partition directory of a bucket, or a file
     // in one.
     const partition = [absolute, dirname(absolute)].find((each) =>
-      isLivePartitionFolder(basename(each)),
+      isLivePartitionDir(basename(each)),
     )
-    if (partition !== undefined) this.#showPartition(dirname(partition), basename(partition))
+    if (partition !== undefined) this.#mountPartition(dirname(partition), basename(partition))
     return path
   }
 
-  #showDirectory(path: string): string {
+  #mountDirectory(path: string): string {
     const bucket = this.#bucketAt(resolve(path))
     if (bucket.isEmpty) bucket.refuseTables(path)
     const [first] = bucket.hasLogs ? [] : this.#namesIn(bucket)
     if (first === undefined) return path
-    this.#showBucket(resolve(path), bucket)
+    this.#mountBucket(resolve(path), bucket)
     return bucket.isOnePartition ? `${path.replace(/\/+$/, '')}/${first}` : path
   }
 
-  #showPartition(dir: string, name: string): void {
+  #mountPartition(dir: string, name: string): void {
     const { fs } = this.#stores
     if (!isFolder(fs, dir) || isOrdinary(dir, fs)) return
     const bucket = this.#bucketAt(dir)
-    if (!bucket.hasLogs && partitionNamed(bucket, name).length > 0) this.#showBucket(dir, bucket)
+    if (!bucket.hasLogs && partitionNamed(bucket, name).length > 0) this.#mountBucket(dir, bucket)
   }
 
-  #showBucket(dir: string, bucket: Bucket): void {
+  #mountBucket(dir: string, bucket: Bucket): void {
     this.#parents.set(dir, {
       names: () => this.#namesIn(bucket),
       open: (name) => this.#view(name, partitionNamed(bucket, name)),
@@ -119,18 +128,18 @@ export class BucketsAlone {
    * path is of that kind. They have Kafka's names, but need a view because their segments may
    * overlap.
    */
-  #showUploads(path: string): boolean {
+  #mountUploads(path: string): boolean {
     const { fs } = this.#stores
     const isUploaded = (dir: string): boolean => fs.exists(join(dir, WATERMARK_NAME))
-    const first = fs.list(path).find(isLivePartitionFolder)
+    const first = fs.list(path).find(isLivePartitionDir)
     if (!isUploaded(path) && (first === undefined || !isUploaded(join(path, first)))) return false
     const parent = isUploaded(path) ? dirname(path) : path
     this.#parents.set(parent, {
       open: (name) => {
-        if (!isLivePartitionFolder(name) || !isUploaded(join(parent, name))) return undefined
+        if (!isLivePartitionDir(name) || !isUploaded(join(parent, name))) return undefined
         const dir = this.#stores.locate(join(parent, name))
         return this.#view(name, [
-          { dir, topicId: undefined, segments: () => segmentsIn(dir, this.#options.context) },
+          { dir, topicId: undefined, segments: () => remoteSegmentsIn(dir, this.#options.context) },
         ])
       },
     })
@@ -141,17 +150,17 @@ export class BucketsAlone {
    * Presents a single named object as a file in a partition directory that has only its segment,
    * whether or not that segment is part of the log. Returns the path of that file.
    */
-  #showObject(path: string): string {
+  #mountObject(path: string): string {
     const name = parseObjectName(basename(path))
     const [[partition = '', stored = []] = []] = this.#bucketAt(
       dirname(resolve(path)),
     ).partitionsByName()
-    const segment = segmentsOf(stored).find(({ id }) => id === name?.segmentId)
+    const segment = remoteSegmentsOf(stored).find(({ id }) => id === name?.segmentId)
     // A `.log` object that was downloaded without its other objects may be a plain segment, and is
     // read as one.
     if (name === undefined || segment === undefined || segment.objects.size === 1) return path
     const snapshot = snapshotFileName(segment.facts().lastOffset + 1n)
-    const files = segmentFiles(segment)
+    const files = remoteSegmentFiles(segment)
     for (const [file, kind] of [
       [snapshot, 'producerSnapshot'],
       [LEADER_EPOCH_CHECKPOINT_NAME, 'leaderEpoch'],
@@ -184,7 +193,7 @@ export class BucketsAlone {
     const source = {
       name,
       bucket: dir.store.nameOf(dir.key),
-      segments: segmentsOf(partitions),
+      segments: remoteSegmentsOf(partitions),
       local: undefined,
     }
     return new PartitionView(source, context, { topicId: parseUuid(topicId) && topicId, mayGuess })
@@ -199,6 +208,6 @@ export class BucketsAlone {
 }
 
 function partitionNamed(bucket: Bucket, name: string): readonly BucketPartition[] {
-  const topic = isLivePartitionFolder(name) ? parsePartitionFolder(name)?.topic : undefined
+  const topic = isLivePartitionDir(name) ? parsePartitionDir(name)?.topic : undefined
   return (topic === undefined ? undefined : bucket.partitionsByName(topic).get(name)) ?? []
 }

@@ -5,7 +5,7 @@
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import type { Mounted } from '../objects/read-only-mount.ts'
-import { type LooseFile, mountFiles } from './loose-mount.ts'
+import { type StandaloneFile, mountFiles } from './loose-mount.ts'
 
 /** The prefix of a virtual directory's name, which is followed by its number. */
 const MARK = 'joined!'
@@ -16,7 +16,7 @@ const MARK = 'joined!'
 const KAFKA_NAME = /^[/\\](\d{20}(?:-\d+)?\.[a-z]+|[a-z]+(?:[-.][a-z]+)+)/
 
 /** The files of each partition directory, keyed by the directory's name. */
-type Folders = ReadonlyMap<string, readonly LooseFile[]>
+type FilesByPartition = ReadonlyMap<string, readonly StandaloneFile[]>
 
 interface Joined {
   /**
@@ -51,17 +51,17 @@ export class JoinedDirectories {
   /**
    * Mounts the files of one log in `dir`, and returns the path of the virtual partition directory.
    */
-  add(dir: string, files: readonly LooseFile[]): string {
-    const folder = basename(resolve(dir)) || 'log'
-    return this.#add(dir, new Map([[folder, files]]), false) + sep + folder
+  add(dir: string, files: readonly StandaloneFile[]): string {
+    const dirName = basename(resolve(dir)) || 'log'
+    return this.#add(dir, new Map([[dirName, files]]), false) + sep + dirName
   }
 
   /**
    * Mounts the logs of several partitions in `dir`, and returns the path of the virtual directory
    * that contains them.
    */
-  addParent(dir: string, folders: Folders): string {
-    return this.#add(dir, folders, true)
+  addParent(dir: string, filesByPartition: FilesByPartition): string {
+    return this.#add(dir, filesByPartition, true)
   }
 
   /** Whether a path is one of the virtual partition directories, or a file in one. */
@@ -70,7 +70,7 @@ export class JoinedDirectories {
   }
 
   /** Replaces the virtual paths in a text by the real ones. */
-  shown(text: string): string {
+  toDisplayText(text: string): string {
     const [first = '', ...parts] = text.split(MARK)
     return parts.reduce((before, part) => {
       const found = this.#pathAtStart(part)
@@ -90,24 +90,24 @@ export class JoinedDirectories {
     const joined = number === '' ? undefined : this.#all[Number(number)]
     if (joined === undefined) return undefined
     const inside = text.slice(number.length)
-    const [folder] = [...joined.names.keys()]
+    const [dirName] = [...joined.names.keys()]
       .filter((each) => inside.startsWith(sep + each))
       .sort((a, b) => b.length - a.length)
-    if (folder === undefined) return { path: '.', rest: inside }
-    const after = inside.slice(sep.length + folder.length)
+    if (dirName === undefined) return { path: '.', rest: inside }
+    const after = inside.slice(sep.length + dirName.length)
     const [found = '', kafkaName = ''] = KAFKA_NAME.exec(after) ?? []
-    const name = joined.names.get(folder)?.get(kafkaName) ?? kafkaName
-    return { path: join(joined.isParent ? folder : '', name), rest: after.slice(found.length) }
+    const name = joined.names.get(dirName)?.get(kafkaName) ?? kafkaName
+    return { path: join(joined.isParent ? dirName : '', name), rest: after.slice(found.length) }
   }
 
-  #add(dir: string, folders: Folders, isParent: boolean): string {
+  #add(dir: string, filesByPartition: FilesByPartition, isParent: boolean): string {
     const parent = `${dir.replace(/[/\\]+$/, '')}${sep}${MARK}${this.#all.length}`
     const names = new Map<string, ReadonlyMap<string, string>>()
-    this.#mounted.set(resolve(parent), { kind: 'directory', names: () => folders.keys() })
-    for (const [folder, files] of folders) {
-      mountFiles(this.#mounted, resolve(parent, folder), files)
-      this.#dirs.add(resolve(parent, folder))
-      names.set(folder, new Map(files.map(({ kafkaName, name }) => [kafkaName, name])))
+    this.#mounted.set(resolve(parent), { kind: 'directory', names: () => filesByPartition.keys() })
+    for (const [dirName, files] of filesByPartition) {
+      mountFiles(this.#mounted, resolve(parent, dirName), files)
+      this.#dirs.add(resolve(parent, dirName))
+      names.set(dirName, new Map(files.map(({ kafkaName, name }) => [kafkaName, name])))
     }
     this.#all.push({ isParent, names })
     return parent

@@ -13,16 +13,16 @@ import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import type { RunWalk } from '../objects/archive.ts'
 import { bufferOf, type Bytes } from '../objects/bytes.ts'
 import { HEAD_BYTES, Spool } from '../objects/spool.ts'
-import { changedError } from '../objects/store.ts'
-import { resultOf } from '../operation.ts'
-import { findFixedName, isText } from '../locate/file-kind.ts'
-import { type LoosePath, STDIN_PATH } from './loose-paths.ts'
+import { objectChangedError } from '../objects/store.ts'
+import { walkToEndSync } from '../operation.ts'
+import { findFixedName, looksLikeText } from '../locate/file-kind.ts'
+import { type StandalonePath, STDIN_PATH } from './loose-paths.ts'
 import { isArchive } from '../objects/archive-magic.ts'
 import { Inflater } from '../objects/inflater.ts'
 import { findTerminalNote } from '../scan/terminal-copy.ts'
 
 /** The contents of a stream or a file. */
-export interface Content {
+export interface StandaloneContent {
   /**
    * The bytes, which are decompressed unless they are an archive. A text file may be cut off after
    * its beginning, because it will be refused.
@@ -35,7 +35,7 @@ export interface Content {
 }
 
 /** Reads streams and files, and decompresses them if they are gzipped. The owner must close it. */
-export class LooseContents {
+export class StandaloneContents {
   readonly #spool = new Spool()
   readonly #runWalk: RunWalk
   readonly #signal: AbortSignal | undefined
@@ -49,19 +49,19 @@ export class LooseContents {
     this.#signal = signal
   }
 
-  async read(fs: FileSystem, { shown, file }: LoosePath): Promise<Content> {
-    const bytes = file === undefined ? await this.#readStream(shown) : this.bytesAt(fs, file)
+  async read(fs: FileSystem, { displayPath, file }: StandalonePath): Promise<StandaloneContent> {
+    const bytes = file === undefined ? await this.#readStream(displayPath) : this.bytesAt(fs, file)
     const stored = { bytes, head: headOf(bytes) }
     const isPacked = isGzip(stored.head) || isArchive(stored.head)
-    const note = findTerminalNote(shown, stored.head, isPacked ? 'packed' : 'log')
+    const note = findTerminalNote(displayPath, stored.head, isPacked ? 'packed' : 'log')
     if (note !== undefined) this.#onNote(note)
-    const content = isGzip(stored.head) ? await this.#inflate(shown, bytes) : stored
+    const content = isGzip(stored.head) ? await this.#inflate(displayPath, bytes) : stored
     const isSpooled = file === undefined || content !== stored
     if (!isSpooled || isArchive(content.head) || content.bytes.size <= MAX_INT32) return content
     throw new StoreError(
-      `${shown} has more than ${MAX_INT32} bytes, which no file of Kafka's has`,
+      `${displayPath} has more than ${MAX_INT32} bytes, which no file of Kafka's has`,
       {
-        file: shown,
+        file: displayPath,
         hint: 'send several segments as a tar archive',
       },
     )
@@ -89,7 +89,7 @@ export class LooseContents {
       size: opened().size(),
       copy(target, position) {
         if (opened().read(target, 0, target.length, position) < target.length)
-          throw changedError(path)
+          throw objectChangedError(path)
       },
     }
   }
@@ -121,11 +121,11 @@ export class LooseContents {
     return this.#spool.addStream(path, stream, limitOf)
   }
 
-  async #inflate(name: string, stored: Bytes): Promise<Content> {
+  async #inflate(name: string, stored: Bytes): Promise<StandaloneContent> {
     let damage: CorruptObjectError | undefined
     const onDamage = (error: CorruptObjectError): void => void (damage = error)
     const start = this.#spool.addGzipped(name, stored, { limit: HEAD_BYTES, onDamage })
-    resultOf(start.walk)
+    walkToEndSync(start.walk)
     // Node keeps the buffer of a closed decompressor until the next turn of the event loop, and
     // thousands of files may follow.
     await nextTurn()
@@ -150,5 +150,5 @@ function headOf(bytes: Bytes): Buffer {
  */
 function limitOf(head: Buffer): number {
   if (isArchive(head) || isGzip(head)) return Infinity
-  return isText(head) && findFixedName('', head) === undefined ? 0 : MAX_INT32
+  return looksLikeText(head) && findFixedName('', head) === undefined ? 0 : MAX_INT32
 }

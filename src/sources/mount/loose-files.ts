@@ -31,17 +31,17 @@ import {
   foreignFileError,
   SEGMENT_SUFFIXES,
   type SegmentSuffix,
-  splitName,
+  splitKafkaFileName,
   type Suffix,
   walkFromAnyOffset,
 } from '../locate/file-kind.ts'
-import { type Content, LooseContents } from './loose-contents.ts'
-import { LooseDirectories, type LooseFile } from './loose-mount.ts'
-import type { LoosePath } from './loose-paths.ts'
+import { type StandaloneContent, StandaloneContents } from './loose-contents.ts'
+import { StandaloneDirectories, type StandaloneFile } from './loose-mount.ts'
+import type { StandalonePath } from './loose-paths.ts'
 import type { StoreMounts } from './store-mounts.ts'
 import { isArchive } from '../objects/archive-magic.ts'
 import { JoinedDirectories } from './joined-mount.ts'
-import { follow } from '../locate/resolve-path.ts'
+import { followPath } from '../locate/resolve-path.ts'
 import { findFirstOffset } from '../locate/log-likeness.ts'
 
 /**
@@ -50,7 +50,7 @@ import { findFirstOffset } from '../locate/log-likeness.ts'
  */
 const ARCHIVE_CACHE_BYTES = 32 * 1024 * 1024
 
-export interface LooseOptions {
+export interface StandaloneOptions {
   readonly runWalk: RunWalk
   readonly signal: AbortSignal | undefined
   /**
@@ -61,7 +61,7 @@ export interface LooseOptions {
   readonly onNote: (text: string) => void
 }
 
-interface NamedContent extends Content {
+interface NamedContent extends StandaloneContent {
   readonly name: string
   readonly mtimeMs: number
 }
@@ -71,9 +71,9 @@ interface NamedContent extends Content {
  * archive is mounted like any other archive, and one of Kafka's files appears under Kafka's name.
  * The owner must close this object.
  */
-export class LooseFiles {
+export class StandaloneFiles {
   readonly #mounted = new Map<string, Mounted>()
-  readonly directories = new LooseDirectories(this.#mounted)
+  readonly directories = new StandaloneDirectories(this.#mounted)
   readonly joined = new JoinedDirectories(this.#mounted)
   /**
    * The error for each file that cannot be used, keyed by its absolute path. It is stored and not
@@ -81,8 +81,8 @@ export class LooseFiles {
    */
   readonly refusals = new Map<string, KafkatsError>()
   readonly #stores: StoreMounts
-  readonly #options: LooseOptions
-  readonly #contents: LooseContents
+  readonly #options: StandaloneOptions
+  readonly #contents: StandaloneContents
   /**
    * The mounted path for each display path. A stream can be read only once, however often it is
    * named.
@@ -90,26 +90,26 @@ export class LooseFiles {
   readonly #paths = new Map<string, string>()
   readonly #taken = new Set<string>()
 
-  constructor(stores: StoreMounts, options: LooseOptions) {
+  constructor(stores: StoreMounts, options: StandaloneOptions) {
     this.#stores = stores
     this.#options = options
-    this.#contents = new LooseContents(options.runWalk, options.signal, options.onNote)
+    this.#contents = new StandaloneContents(options.runWalk, options.signal, options.onNote)
   }
 
   /**
    * Identifies and mounts a file, and returns the path to use in its place. For a file that cannot
    * be used, an entry is added to {@link refusals} and its own path is returned.
    */
-  async mount(loose: LoosePath): Promise<string> {
-    const { shown } = loose
+  async mount(standalone: StandalonePath): Promise<string> {
+    const { displayPath } = standalone
     try {
-      const path = this.#paths.get(shown) ?? (await this.#mount(loose))
-      this.#paths.set(shown, path)
-      if (path !== shown) this.#taken.add(resolve(shown))
+      const path = this.#paths.get(displayPath) ?? (await this.#mount(standalone))
+      this.#paths.set(displayPath, path)
+      if (path !== displayPath) this.#taken.add(resolve(displayPath))
       return path
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
-      return this.#refuse(shown, error)
+      return this.#refuse(displayPath, error)
     }
   }
 
@@ -123,7 +123,7 @@ export class LooseFiles {
    * or is an `other` file.
    */
   likenessOf(path: string): 'log' | 'named' | 'other' {
-    const { suffix } = splitName(basename(path))
+    const { suffix } = splitKafkaFileName(basename(path))
     const file = (suffix ?? '.log') === '.log' ? this.#fileAt(path) : undefined
     if (file === undefined) return 'other'
     if (isNamedAsSegment(path)) return 'log'
@@ -140,7 +140,7 @@ export class LooseFiles {
    */
   async mountFound(path: string): Promise<string | undefined> {
     const mounted = await this.mount({
-      shown: path,
+      displayPath: path,
       file: this.#fileAt(path) ?? path,
       isFound: true,
     })
@@ -156,9 +156,9 @@ export class LooseFiles {
    * Returns the files of a segment, given the path of its `.log` file. That file must already be
    * mounted, or have Kafka's name.
    */
-  filesOf(log: string): readonly LooseFile[] {
-    const ordinary = (suffix: SegmentSuffix): LooseFile[] => {
-      const name = splitName(basename(log)).stem + suffix
+  filesOf(log: string): readonly StandaloneFile[] {
+    const ordinary = (suffix: SegmentSuffix): StandaloneFile[] => {
+      const name = splitKafkaFileName(basename(log)).stem + suffix
       return this.storedFile(join(dirname(log), name), name)
     }
     return this.directories.entryAt(log)?.files ?? SEGMENT_SUFFIXES.flatMap(ordinary)
@@ -168,7 +168,7 @@ export class LooseFiles {
    * Returns a file with its stored bytes under the name `kafkaName`, or an empty list if it is
    * absent. Throws StorageIoError.
    */
-  storedFile(path: string, kafkaName: string): LooseFile[] {
+  storedFile(path: string, kafkaName: string): StandaloneFile[] {
     const { fs } = this.#stores
     const { mtimeMs } = fs.stat(path) ?? {}
     if (mtimeMs === undefined) return []
@@ -176,7 +176,7 @@ export class LooseFiles {
   }
 
   /** Reads a side file, such as a producer snapshot, and decompresses it if it is gzipped. */
-  async sideFile(path: string, kafkaName: string): Promise<LooseFile> {
+  async sideFile(path: string, kafkaName: string): Promise<StandaloneFile> {
     const file = this.#fileAt(path)
     const { bytes, mtimeMs = 0 } =
       (file === undefined ? undefined : await this.#readBeside(file)) ?? {}
@@ -184,8 +184,8 @@ export class LooseFiles {
   }
 
   /** Replaces the virtual paths in a text by the files' real paths. */
-  shown(text: string): string {
-    return this.directories.shown(this.joined.shown(text))
+  toDisplayText(text: string): string {
+    return this.directories.toDisplayText(this.joined.toDisplayText(text))
   }
 
   close(): void {
@@ -198,39 +198,39 @@ export class LooseFiles {
    */
   #fileAt(path: string): string | undefined {
     const { fs } = this.#stores
-    const found = ifIntact(() => follow(fs, path))
+    const found = ifIntact(() => followPath(fs, path))
     return found?.isFile === true ? found.absolute : undefined
   }
 
-  #refuse(shown: string, error: KafkatsError): string {
-    this.refusals.set(resolve(shown), error)
-    return shown
+  #refuse(displayPath: string, error: KafkatsError): string {
+    this.refusals.set(resolve(displayPath), error)
+    return displayPath
   }
 
-  async #mount(loose: LoosePath): Promise<string> {
-    const { shown } = loose
-    const content = await this.#read(loose)
+  async #mount(standalone: StandalonePath): Promise<string> {
+    const { displayPath } = standalone
+    const content = await this.#read(standalone)
     const { name, bytes, head, mtimeMs } = content
     if (isArchive(head)) {
       const archive: ArchiveFile = {
-        name: shown,
+        name: displayPath,
         bytes,
         read: (position, length) => () => bufferOf(bytes, position, length),
-        isOverNetwork: this.#stores.isOverNetwork(shown),
+        isOverNetwork: this.#stores.isOverNetwork(displayPath),
       }
-      await this.#stores.mountArchiveFile(shown, archive, ARCHIVE_CACHE_BYTES)
-      return shown
+      await this.#stores.mountArchiveFile(displayPath, archive, ARCHIVE_CACHE_BYTES)
+      return displayPath
     }
-    const file = new ReadOnlyFile(shown, bytes)
+    const file = new ReadOnlyFile(displayPath, bytes)
     const fixedName = findFixedName(name, head)
     const suffix = fixedName === undefined ? findSuffix(name, file, head) : undefined
     if ((fixedName ?? suffix) === undefined)
-      return this.#refuse(shown, content.damage ?? foreignFileError(shown, head))
-    const mayBeCut = loose.file === undefined && suffix !== undefined
+      return this.#refuse(displayPath, content.damage ?? foreignFileError(displayPath, head))
+    const mayBeCut = standalone.file === undefined && suffix !== undefined
     const damage = content.damage ?? (mayBeCut ? findCut(file, suffix) : undefined)
     if (damage !== undefined) this.#options.onDamage(damage)
     const alone = (kafkaName: string, hasOffset: boolean): string =>
-      this.directories.add({ shown, hasOffset, files: [{ kafkaName, name, bytes, mtimeMs }] })
+      this.directories.add({ displayPath, hasOffset, files: [{ kafkaName, name, bytes, mtimeMs }] })
     if (suffix === undefined) return alone(fixedName ?? name, false)
     if (suffix === '.snapshot') {
       const offset = offsetInName(name)
@@ -240,14 +240,14 @@ export class LooseFiles {
       const end = parseSnapshotName(name)
       return alone(kraftSnapshotFileName(end?.offset ?? 0n, end?.epoch ?? 0), end !== undefined)
     }
-    return this.#mountSegment(loose, suffix, content)
+    return this.#mountSegment(standalone, suffix, content)
   }
 
-  async #read(loose: LoosePath): Promise<NamedContent> {
+  async #read(standalone: StandalonePath): Promise<NamedContent> {
     const { fs } = this.#stores
-    const { shown, file } = loose
+    const { displayPath, file } = standalone
     const { mtimeMs = Date.now() } = (file === undefined ? undefined : fs.stat(file)) ?? {}
-    return { ...(await this.#contents.read(fs, loose)), name: basename(shown), mtimeMs }
+    return { ...(await this.#contents.read(fs, standalone)), name: basename(displayPath), mtimeMs }
   }
 
   /**
@@ -255,7 +255,7 @@ export class LooseFiles {
    * the base offset that they imply.
    */
   async #mountSegment(
-    { shown, file, isFound = false }: LoosePath,
+    { displayPath, file, isFound = false }: StandalonePath,
     suffix: SegmentSuffix,
     own: NamedContent,
   ): Promise<string> {
@@ -263,8 +263,8 @@ export class LooseFiles {
     const others = SEGMENT_SUFFIXES.filter((each) => each !== suffix)
     for (const each of file === undefined ? [] : others) {
       const path =
-        this.#namesake(shown, each) ??
-        (each === '.log' ? this.#logOfIndex(shown, suffix, own.head) : undefined)
+        this.#namesake(displayPath, each) ??
+        (each === '.log' ? this.#logOfIndex(displayPath, suffix, own.head) : undefined)
       const content = path === undefined ? undefined : await this.#readBeside(path)
       if (content !== undefined) found.set(each, content)
     }
@@ -291,14 +291,18 @@ export class LooseFiles {
     }
     if (!isFound && (base?.from !== 'name' || numbered !== own)) {
       const note = guessText(suffix, own, log, base)
-      if (note !== undefined) this.#options.onNote(`${shown} ${note}`)
+      if (note !== undefined) this.#options.onNote(`${displayPath} ${note}`)
     }
-    const fileOf = (each: SegmentSuffix): LooseFile => {
-      const { name = splitName(own.name).stem + each, bytes, mtimeMs = 0 } = found.get(each) ?? {}
+    const fileOf = (each: SegmentSuffix): StandaloneFile => {
+      const {
+        name = splitKafkaFileName(own.name).stem + each,
+        bytes,
+        mtimeMs = 0,
+      } = found.get(each) ?? {}
       return { kafkaName: offsetInFileName(base?.offset ?? 0n) + each, name, bytes, mtimeMs }
     }
     const files = [fileOf(suffix), ...others.map(fileOf)] as const
-    return this.directories.add({ shown, files, hasOffset: base !== undefined })
+    return this.directories.add({ displayPath, files, hasOffset: base !== undefined })
   }
 
   /**
@@ -307,7 +311,7 @@ export class LooseFiles {
    */
   async #readBeside(path: string): Promise<NamedContent | undefined> {
     try {
-      return await this.#read({ shown: path, file: path })
+      return await this.#read({ displayPath: path, file: path })
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
       this.#options.onNote(error.message)
@@ -320,7 +324,7 @@ export class LooseFiles {
    * `a.log.bak`. Either may be gzipped.
    */
   #namesake(path: string, suffix: SegmentSuffix): string | undefined {
-    const { stem, rest } = splitName(basename(path).replace(/\.gz$/, ''))
+    const { stem, rest } = splitKafkaFileName(basename(path).replace(/\.gz$/, ''))
     const plain = join(dirname(path), stem + suffix + rest)
     const both = path.endsWith('.gz') ? [`${plain}.gz`, plain] : [plain, `${plain}.gz`]
     return both.find(

@@ -3,12 +3,12 @@
  * that lacks Kafka's name (sources/mount/loose-files.ts).
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { type FileSystem, parsePartitionFolder } from '../../storage/index.ts'
+import { type FileSystem, parsePartitionDir } from '../../storage/index.ts'
 import type { Bytes } from '../objects/bytes.ts'
 import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
 
 /** A standalone file, or another file of the same segment. */
-export interface LooseFile {
+export interface StandaloneFile {
   /** The name that Kafka would give the file. */
   readonly kafkaName: string
   /** The file's real name. */
@@ -19,10 +19,10 @@ export interface LooseFile {
 }
 
 /** The contents of the virtual directory that stands for one file which the user named. */
-export interface LooseEntry {
-  readonly shown: string
+export interface StandaloneEntry {
+  readonly displayPath: string
   /** The files of the segment, with the named file first. */
-  readonly files: readonly [LooseFile, ...LooseFile[]]
+  readonly files: readonly [StandaloneFile, ...StandaloneFile[]]
   /**
    * Whether the real offset is known. If false, the offset in the Kafka names is only a
    * placeholder.
@@ -42,17 +42,17 @@ const MARK = '!'
  * `orders-0/a.bak!/orders-0/00000000000000000450.log`. The directory has no other files that could
  * suggest lost records.
  */
-export class LooseDirectories {
+export class StandaloneDirectories {
   readonly #mounted: Map<string, Mounted>
   /** The entries, keyed by the absolute path of their virtual partition directory. */
-  readonly #entries = new Map<string, LooseEntry>()
+  readonly #entries = new Map<string, StandaloneEntry>()
   /**
    * An index for translating paths back, keyed by a file's real name. `inner` is the ending that
    * every spelling of its virtual directory has.
    */
   readonly #byName = new Map<
     string,
-    { readonly inner: string; readonly files: LooseEntry['files'] }[]
+    { readonly inner: string; readonly files: StandaloneEntry['files'] }[]
   >()
   /**
    * The distinct lengths of the real names. A text does not show where a name begins, so each
@@ -76,27 +76,27 @@ export class LooseDirectories {
    * Creates the virtual directory for an entry, and returns the path to use in place of the named
    * file's.
    */
-  add(entry: LooseEntry): string {
-    const { shown, files } = entry
-    const parent = basename(dirname(resolve(shown)))
-    const folder = parsePartitionFolder(parent) === undefined ? basename(shown) : parent
-    const dir = resolve(shown + MARK, folder)
-    this.#mounted.set(dirname(dir), { kind: 'directory', names: () => [folder] })
+  add(entry: StandaloneEntry): string {
+    const { displayPath, files } = entry
+    const parent = basename(dirname(resolve(displayPath)))
+    const dirName = parsePartitionDir(parent) === undefined ? basename(displayPath) : parent
+    const dir = resolve(displayPath + MARK, dirName)
+    this.#mounted.set(dirname(dir), { kind: 'directory', names: () => [dirName] })
     mountFiles(this.#mounted, dir, files)
     this.#entries.set(dir, entry)
-    const name = basename(shown)
+    const name = basename(displayPath)
     const namesakes = this.#byName.get(name) ?? []
-    namesakes.push({ inner: join(name + MARK, folder), files })
+    namesakes.push({ inner: join(name + MARK, dirName), files })
     this.#byName.set(name, namesakes)
     this.#nameLengths.add(name.length)
-    return [shown + MARK, folder, files[0].kafkaName].join(sep)
+    return [displayPath + MARK, dirName, files[0].kafkaName].join(sep)
   }
 
   /**
    * Returns the entry of a virtual partition directory or of a file in it, or undefined for any
    * other path.
    */
-  entryAt(path: string): LooseEntry | undefined {
+  entryAt(path: string): StandaloneEntry | undefined {
     const absolute = resolve(path)
     return this.#entries.get(absolute) ?? this.#entries.get(dirname(absolute))
   }
@@ -105,7 +105,7 @@ export class LooseDirectories {
    * Replaces the virtual paths in a text by the files' real paths. The result is only for messages,
    * because the real paths cannot be opened in place of the virtual ones.
    */
-  shown(text: string): string {
+  toDisplayText(text: string): string {
     const entries = text
       .split(MARK + sep)
       .slice(0, -1)
@@ -114,17 +114,17 @@ export class LooseDirectories {
       )
       .filter(({ inner }) => text.includes(inner))
       .sort((a, b) => b.inner.length - a.inner.length)
-    let shown = text
+    let result = text
     for (const { inner, files } of entries)
       for (const { kafkaName, name } of files)
-        shown = shown.replaceAll(join(inner, kafkaName), () => name)
-    for (const { inner, files } of entries) shown = shown.replaceAll(inner, () => files[0].name)
-    return shown
+        result = result.replaceAll(join(inner, kafkaName), () => name)
+    for (const { inner, files } of entries) result = result.replaceAll(inner, () => files[0].name)
+    return result
   }
 
   /** Returns a file system that adds the virtual directories to `below`. */
   over(below: FileSystem): FileSystem {
-    return this.isEmpty ? below : new LooseMount(below, this.#mounted)
+    return this.isEmpty ? below : new StandaloneMount(below, this.#mounted)
   }
 }
 
@@ -132,7 +132,7 @@ export class LooseDirectories {
 export function mountFiles(
   mounted: Map<string, Mounted>,
   dir: string,
-  files: readonly LooseFile[],
+  files: readonly StandaloneFile[],
 ): void {
   const names: string[] = []
   mounted.set(dir, { kind: 'directory', names: () => names })
@@ -148,7 +148,7 @@ export function mountFiles(
   }
 }
 
-class LooseMount extends ReadOnlyMount {
+class StandaloneMount extends ReadOnlyMount {
   readonly #mounted: ReadonlyMap<string, Mounted>
 
   constructor(below: FileSystem, mounted: ReadonlyMap<string, Mounted>) {

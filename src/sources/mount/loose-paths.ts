@@ -17,9 +17,9 @@ import { isInStore } from './store-paths.ts'
 export const STDIN_PATH = '/dev/stdin'
 
 /** A stream, or a file whose name does not identify it. */
-export interface LoosePath {
+export interface StandalonePath {
   /** The path for messages. */
-  readonly shown: string
+  readonly displayPath: string
   /** The path of the file after symbolic links were followed, or undefined for a stream. */
   readonly file: string | undefined
   /**
@@ -43,20 +43,30 @@ export function isKnownName(name: string): boolean {
  * `rest`. Returns undefined for directories, buckets, files with Kafka's names, and archives that
  * are named as such.
  */
-export function findLoosePath(path: string): (LoosePath & { readonly rest: string }) | undefined {
+export function findStandalonePath(
+  path: string,
+): (StandalonePath & { readonly rest: string }) | undefined {
   if (isInStore(path)) return undefined
-  for (let shown = path; shown !== dirname(shown); shown = dirname(shown)) {
-    const stat = ifThere(() => statSync(shown))
+  for (
+    let displayPath = path;
+    displayPath !== dirname(displayPath);
+    displayPath = dirname(displayPath)
+  ) {
+    const stat = ifThere(() => statSync(displayPath))
     if (stat?.isDirectory() === true) return undefined
-    const rest = path.slice(shown.length)
-    if (path === '-') return { shown: STDIN_PATH, file: undefined, rest }
-    const file = stat?.isFile() === true ? ifThere(() => realpathSync(shown)) : undefined
+    const rest = path.slice(displayPath.length)
+    if (path === '-') return { displayPath: STDIN_PATH, file: undefined, rest }
+    const file = stat?.isFile() === true ? ifThere(() => realpathSync(displayPath)) : undefined
     if (file !== undefined) {
       if (isKnownName(basename(file))) return undefined
       // As everywhere, a link to a file stands for that file.
-      return { shown: lstatSync(shown).isSymbolicLink() ? file : shown, file, rest }
+      return {
+        displayPath: lstatSync(displayPath).isSymbolicLink() ? file : displayPath,
+        file,
+        rest,
+      }
     }
-    if (shown === STDIN_PATH || stat?.isFIFO() === true) return { shown, file, rest }
+    if (displayPath === STDIN_PATH || stat?.isFIFO() === true) return { displayPath, file, rest }
   }
   return undefined
 }

@@ -19,10 +19,10 @@ import {
   diskFileSystem,
   type FileSystem,
   isFolder,
-  isLivePartitionFolder,
+  isLivePartitionDir,
   type LogOrigin,
   MountedFileSystem,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import type { RunWalk } from '../objects/archive.ts'
 import { ByteCache } from '../objects/byte-cache.ts'
@@ -35,13 +35,13 @@ import { TieredMount, type TieredParent } from '../tiered/tiered-mount.ts'
 import type { SourceMounts } from '../locate/source-mounts.ts'
 import { resolvePaths } from '../locate/clusters.ts'
 import type { ResolvedPath } from '../locate/resolve-path.ts'
-import { BucketsAlone } from './buckets-alone.ts'
+import { StandaloneBuckets } from './buckets-alone.ts'
 import { TieredPartitions } from './tiered-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
 import { type ErrorContext, finishHint, type HintContext } from '../hints.ts'
-import { LooseFiles } from './loose-files.ts'
-import { findLoosePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
-import { mountFolder } from './loose-folders.ts'
+import { StandaloneFiles } from './loose-files.ts'
+import { findStandalonePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
+import { mountRenamedDirectory } from './loose-folders.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 import { omissionOf, type Omissions } from '../omission.ts'
 
@@ -90,12 +90,12 @@ export class MountedPaths implements SourceMounts {
   /** The damaged objects that reading has met, keyed by the error's message. */
   readonly damage = new Map<string, CorruptObjectError>()
   /** The log directories that were named as a whole and joined to {@link remote}. */
-  readonly joinedRoots: TieredPartitions[] = []
+  readonly joinedLogDirs: TieredPartitions[] = []
   remote: Bucket | undefined
   readonly #options: MountOptions
   readonly #context: RemoteContext
   readonly #stores: StoreMounts
-  readonly #loose: LooseFiles
+  readonly #standalone: StandaloneFiles
   readonly #parents = new Map<string, TieredParent>()
   readonly #notes = new Set<string>()
   readonly #containers = new Map<string, string>()
@@ -126,7 +126,12 @@ export class MountedPaths implements SourceMounts {
     })
     // A stream that ends early is always an omission and never thrown, so that its records are
     // still delivered.
-    this.#loose = new LooseFiles(this.#stores, { runWalk, signal, onNote, onDamage: omit })
+    this.#standalone = new StandaloneFiles(this.#stores, {
+      runWalk,
+      signal,
+      onNote,
+      onDamage: omit,
+    })
   }
 
   /**
@@ -141,18 +146,18 @@ export class MountedPaths implements SourceMounts {
     try {
       await mounted.#mount(paths)
     } catch (error) {
-      const shown = mounted.shownError(error)
+      const displayError = mounted.toDisplayError(error)
       mounted.close()
-      throw shown
+      throw displayError
     }
-    const { directories, refusals } = mounted.#loose
+    const { directories, refusals } = mounted.#standalone
     const isOnDisk = mounted.#stores.isEmpty && mounted.#parents.size + refusals.size === 0
     return isOnDisk && directories.isEmpty ? undefined : mounted
   }
 
   /** Returns the disk with all mounts on top of it. */
   fileSystem(): FileSystem {
-    const files = this.#loose.directories.over(this.#tiered ?? this.#stores.fs)
+    const files = this.#standalone.directories.over(this.#tiered ?? this.#stores.fs)
     return new MountedFileSystem(files, this)
   }
 
@@ -182,9 +187,9 @@ export class MountedPaths implements SourceMounts {
     return {
       isOverNetwork: this.#stores.isOverNetwork(path),
       archive: this.#stores.archiveOf(path),
-      displayPath: this.shown(path),
-      looseFile: this.#loose.directories.entryAt(path),
-      isJoined: this.#loose.joined.has(path),
+      displayPath: this.toDisplayText(path),
+      standaloneFile: this.#standalone.directories.entryAt(path),
+      isJoined: this.#standalone.joined.has(path),
       keyFiles: [...this.#options.keyFiles.values()],
       get remotePart() {
         const directory = tiered?.directoryAt(resolve(path))
@@ -204,7 +209,7 @@ export class MountedPaths implements SourceMounts {
     return this.#tiered?.fileAt(resolve(path))?.object
   }
 
-  shown(text: string): string {
+  toDisplayText(text: string): string {
     return this.#stores.withUrls(text)
   }
 
@@ -213,17 +218,17 @@ export class MountedPaths implements SourceMounts {
    * is only for people, because those paths cannot be opened in place of the virtual ones.
    */
   asNamed(text: string): string {
-    return this.shown(this.#loose.shown(text))
+    return this.toDisplayText(this.#standalone.toDisplayText(text))
   }
 
   refusalOf(path: string): KafkatsError | undefined {
-    return this.#loose.refusals.get(resolve(path))
+    return this.#standalone.refusals.get(resolve(path))
   }
 
   joinLogs(dir: string, logs: readonly string[]): string {
-    return this.#loose.joined.add(
+    return this.#standalone.joined.add(
       dir,
-      logs.flatMap((log) => this.#loose.filesOf(log)),
+      logs.flatMap((log) => this.#standalone.filesOf(log)),
     )
   }
 
@@ -234,7 +239,8 @@ export class MountedPaths implements SourceMounts {
   isMounted(path: string): boolean {
     const { remote } = this.#options
     return (
-      this.#loose.has(path) || (remote !== undefined && resolve(path).startsWith(resolve(remote)))
+      this.#standalone.has(path) ||
+      (remote !== undefined && resolve(path).startsWith(resolve(remote)))
     )
   }
 
@@ -252,26 +258,26 @@ export class MountedPaths implements SourceMounts {
 
   /** Whether a path stands for a stream or for renamed files. */
   isRenamed(path: string): boolean {
-    const { looseFile, isJoined } = this.originOf(path)
-    return looseFile !== undefined || isJoined
+    const { standaloneFile, isJoined } = this.originOf(path)
+    return standaloneFile !== undefined || isJoined
   }
 
   /** Returns the facts about a file's location that are needed to word a hint for it. */
-  placeOf(file: string | undefined): HintContext {
-    if (file !== undefined && this.#loose.joined.has(file)) {
-      const dir = this.#loose.joined.has(dirname(file)) ? dirname(file) : file
-      return { shownDir: () => this.asNamed(dir), isJoined: true }
+  hintContextOf(file: string | undefined): HintContext {
+    if (file !== undefined && this.#standalone.joined.has(file)) {
+      const dir = this.#standalone.joined.has(dirname(file)) ? dirname(file) : file
+      return { displayDir: () => this.asNamed(dir), isJoined: true }
     }
-    const loose = file === undefined ? undefined : this.#loose.directories.entryAt(file)
-    if (loose === undefined)
+    const standalone = file === undefined ? undefined : this.#standalone.directories.entryAt(file)
+    if (standalone === undefined)
       return { isInStore: () => file !== undefined && this.#stores.has(file) }
     const {
-      shown,
+      displayPath,
       hasOffset,
       files: [{ kafkaName }],
-    } = loose
+    } = standalone
     return {
-      shownDir: () => shown,
+      displayDir: () => displayPath,
       kafkaName: hasOffset ? kafkaName : kafkaName.replace(/^\d+/, 'OFFSET'),
     }
   }
@@ -280,16 +286,16 @@ export class MountedPaths implements SourceMounts {
    * Rewrites an error in place for the user: it then names the remote object and not the virtual
    * file, and buckets by their URLs.
    */
-  shownError<E>(error: E, context?: ErrorContext): E {
+  toDisplayError<E>(error: E, context?: ErrorContext): E {
     if (!(error instanceof Error)) return error
     const { file } = error as { file?: string }
     const object = file === undefined ? undefined : this.objectOf(file)
-    const shown = (text: string): string =>
+    const display = (text: string): string =>
       this.asNamed(file && object ? text.replaceAll(file, object) : text)
-    Object.assign(error, { message: shown(error.message), file: file && shown(file) })
+    Object.assign(error, { message: display(error.message), file: file && display(file) })
     if (!(error instanceof KafkatsError)) return error
-    finishHint(error, { ...context, ...this.placeOf(file) })
-    return Object.assign(error, { hint: error.hint && shown(error.hint) })
+    finishHint(error, { ...context, ...this.hintContextOf(file) })
+    return Object.assign(error, { hint: error.hint && display(error.hint) })
   }
 
   /**
@@ -308,7 +314,7 @@ export class MountedPaths implements SourceMounts {
         omissionOf(failure, failure instanceof CorruptObjectError ? 'damaged' : 'unreadable'),
       )
     this.#stores.close()
-    this.#loose.close()
+    this.#standalone.close()
   }
 
   async #mount(named: readonly string[]): Promise<void> {
@@ -317,20 +323,22 @@ export class MountedPaths implements SourceMounts {
     for (const path of named) paths.push(await this.#mountOne(path))
     if (remote === undefined) {
       const { topics, readsLittle: mayGuess } = this.#options
-      const alone = new BucketsAlone(this.#stores, this.#parents, {
+      const alone = new StandaloneBuckets(this.#stores, this.#parents, {
         context: this.#context,
         topics,
         mayGuess,
       })
       for (const [at, path] of paths.entries()) {
-        const shown = this.#isLoose(path) ? path : alone.show(path)
+        const mountedPath = this.#isStandalone(path) ? path : alone.mount(path)
         const isByName = this.#parents.size > 0 || this.#options.byNameOnly?.(named[at] ?? path)
-        this.paths.push(isByName === true ? shown : await this.#mountFolder(shown))
+        this.paths.push(
+          isByName === true ? mountedPath : await this.#mountRenamedDirectory(mountedPath),
+        )
       }
     } else {
       this.remote = this.#bucketAt(await this.#stores.mount(remote))
       this.#join(
-        paths.filter((path) => !this.#isLoose(path)),
+        paths.filter((path) => !this.#isStandalone(path)),
         this.remote,
       )
       this.paths.push(...paths)
@@ -343,18 +351,18 @@ export class MountedPaths implements SourceMounts {
     const path = this.#withInnerPath(await stores.mount(typed))
     if (this.#options.byNameOnly?.(typed) === true) return path
     if (stores.has(path)) {
-      const isLoose = !isKnownName(basename(path)) && stores.fs.stat(path)?.isFile === true
-      return isLoose
-        ? this.#withInnerPath(await this.#loose.mount({ shown: path, file: path }))
+      const isStandalone = !isKnownName(basename(path)) && stores.fs.stat(path)?.isFile === true
+      return isStandalone
+        ? this.#withInnerPath(await this.#standalone.mount({ displayPath: path, file: path }))
         : path
     }
-    const loose = findLoosePath(path)
-    if (loose === undefined) return path
-    const mounted = await this.#loose.mount(loose)
-    const named = loose.shown + loose.rest
+    const standalone = findStandalonePath(path)
+    if (standalone === undefined) return path
+    const mounted = await this.#standalone.mount(standalone)
+    const named = standalone.displayPath + standalone.rest
     // The file was an archive, and the path may continue into it.
     if (stores.has(named)) return this.#mountOne(named)
-    return loose.rest === '' ? mounted : path
+    return standalone.rest === '' ? mounted : path
   }
 
   #withInnerPath(path: string): string {
@@ -363,9 +371,9 @@ export class MountedPaths implements SourceMounts {
     return inner
   }
 
-  async #mountFolder(path: string): Promise<string> {
-    const mounted = await mountFolder(path, {
-      loose: this.#loose,
+  async #mountRenamedDirectory(path: string): Promise<string> {
+    const mounted = await mountRenamedDirectory(path, {
+      standalone: this.#standalone,
       fileSystem: () => this.fileSystem(),
       isInArchive: this.#stores.archiveOf(path) !== undefined,
       onNote: (text) => this.#context.onNote(this.asNamed(text)),
@@ -374,8 +382,8 @@ export class MountedPaths implements SourceMounts {
     return mounted ?? path
   }
 
-  #isLoose(path: string): boolean {
-    return (this.#loose.directories.entryAt(path) ?? this.refusalOf(path)) !== undefined
+  #isStandalone(path: string): boolean {
+    return (this.#standalone.directories.entryAt(path) ?? this.refusalOf(path)) !== undefined
   }
 
   /**
@@ -409,28 +417,30 @@ export class MountedPaths implements SourceMounts {
       !fs.exists(resolve(path)) && /^\d+(\.|$)/.test(basename(path))
     const local = paths.map((path) => (isRemoteFile(path) ? dirname(path) : path))
     for (const found of resolvePaths(local, fs).map((each) => this.#joinable(each))) {
-      const root = found.isRoot ? found.dir : dirname(found.dir)
-      const names = wanted.get(root) ?? new Set<string>()
-      wanted.set(root, found.isRoot || names === 'all' ? 'all' : names.add(basename(found.dir)))
+      const logDir = found.isLogDir ? found.dir : dirname(found.dir)
+      const names = wanted.get(logDir) ?? new Set<string>()
+      wanted.set(logDir, found.isLogDir || names === 'all' ? 'all' : names.add(basename(found.dir)))
     }
-    for (const [root, names] of wanted) {
-      const joined = new TieredPartitions(fs, root, { bucket, context: this.#context, mayGuess })
+    for (const [logDir, names] of wanted) {
+      const joined = new TieredPartitions(fs, logDir, { bucket, context: this.#context, mayGuess })
       const isWanted = (name: string): boolean =>
         (names === 'all' || names.has(name)) &&
-        (topics?.has(parsePartitionFolder(name)?.topic ?? '') ?? true)
-      this.#parents.set(root, { open: (name) => (isWanted(name) ? joined.open(name) : undefined) })
-      if (names === 'all') this.joinedRoots.push(joined)
+        (topics?.has(parsePartitionDir(name)?.topic ?? '') ?? true)
+      this.#parents.set(logDir, {
+        open: (name) => (isWanted(name) ? joined.open(name) : undefined),
+      })
+      if (names === 'all') this.joinedLogDirs.push(joined)
     }
   }
 
   /** Returns the log directory or partition directory to which `--remote` is joined for a path. */
-  #joinable(found: ResolvedPath): { readonly dir: string; readonly isRoot: boolean } {
-    if (found.kind === 'data-root') return { dir: found.dir, isRoot: true }
-    const { dir, shown, name } = found.kind === 'file' ? found.partition : found
-    if (isLivePartitionFolder(name)) return { dir, isRoot: false }
+  #joinable(found: ResolvedPath): { readonly dir: string; readonly isLogDir: boolean } {
+    if (found.kind === 'data-root') return { dir: found.dir, isLogDir: true }
+    const { dir, displayPath, name } = found.kind === 'file' ? found.partition : found
+    if (isLivePartitionDir(name)) return { dir, isLogDir: false }
     throw new InvalidArgumentError(
-      `${shown} is not named topic-partition, so its objects cannot be found`,
-      { file: shown },
+      `${displayPath} is not named topic-partition, so its objects cannot be found`,
+      { file: displayPath },
     )
   }
 }

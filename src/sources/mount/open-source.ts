@@ -9,9 +9,9 @@ import {
   diskFileSystem,
   type FileSystem,
   inStoredCase,
-  isDataRoot,
+  isLogDir,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import { finishHint } from '../hints.ts'
 import { findCutSegment } from '../locate/repair-backup.ts'
@@ -26,7 +26,7 @@ import {
   refuseOtherArchive,
   refuseOtherUrl,
 } from './store-paths.ts'
-import { findLoosePath } from './loose-paths.ts'
+import { findStandalonePath } from './loose-paths.ts'
 import { findTerminalNoteOfLog } from '../scan/terminal-copy.ts'
 import { type Omission, Omissions } from '../omission.ts'
 
@@ -77,7 +77,7 @@ export class OpenedSource extends Source {
     ]
   }
 
-  override shown(text: string): string {
+  override toDisplayText(text: string): string {
     return this.mounts?.asNamed(text) ?? text
   }
 
@@ -86,14 +86,14 @@ export class OpenedSource extends Source {
    * buckets and objects as the user knows them.
    * @param commandHint an additional hint from the running command
    */
-  shownError<E>(error: E, commandHint?: string): E {
+  toDisplayError<E>(error: E, commandHint?: string): E {
     if (error instanceof CorruptBatchError) this.noteCause(error.file)
     const context = {
       commandHint,
       replicaHint: error instanceof CorruptBatchError ? this.replicaHint(error) : undefined,
-      shownDir: (dir: string): string => this.shownDir(dir),
+      displayDir: (dir: string): string => this.displayDir(dir),
     }
-    if (this.mounts !== undefined) return this.mounts.shownError(error, context)
+    if (this.mounts !== undefined) return this.mounts.toDisplayError(error, context)
     if (error instanceof KafkatsError) finishHint(error, context)
     return error
   }
@@ -150,12 +150,12 @@ export async function openSource(
     (topics !== undefined &&
       paths.length > 1 &&
       isFileOnDisk(path) &&
-      !isChosenFolder(dirname(resolve(path)), topics))
+      !isChosenDir(dirname(resolve(path)), topics))
   const isOnDisk = (path: string): boolean =>
     !isInStore(path) &&
     isOrdinary(path, diskFileSystem) &&
     (byNameOnly(path) ||
-      (findLoosePath(path) === undefined &&
+      (findStandalonePath(path) === undefined &&
         !lacksSegments(path, diskFileSystem) &&
         findCutSegment({ fs: diskFileSystem, dir: path }) === undefined))
   if (remote === undefined && paths.every(isOnDisk)) return new OpenedSource(paths, options)
@@ -179,10 +179,10 @@ export async function openSource(
  * Whether a directory is a partition of a chosen topic. A log directory such as `broker-1` is named
  * like a partition, but never matches an expression.
  */
-function isChosenFolder(dir: string, topics: TopicSelection): boolean {
-  const topic = parsePartitionFolder(basename(dir))?.topic
+function isChosenDir(dir: string, topics: TopicSelection): boolean {
+  const topic = parsePartitionDir(basename(dir))?.topic
   if (topic === undefined || !topics.has(topic)) return false
-  return topics.isNamed(topic) || !isDataRoot(diskFileSystem, dir)
+  return topics.isNamed(topic) || !isLogDir(diskFileSystem, dir)
 }
 
 /** Throws InvalidArgumentError for a value of `--s3-endpoint` that is no URL. */

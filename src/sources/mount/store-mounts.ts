@@ -12,11 +12,11 @@ import {
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import {
   type FileSystem,
-  isDataRoot,
-  isLivePartitionFolder,
+  isLogDir,
+  isLivePartitionDir,
   LOG_SUFFIX,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../../storage/index.ts'
 import type { ArchiveStore } from '../objects/archive-store.ts'
 import { type ArchiveFile, openArchive, type RunWalk } from '../objects/archive.ts'
@@ -25,7 +25,7 @@ import { DirectoryStore } from '../objects/directory-store.ts'
 import type { S3Options } from '../objects/s3-messages.ts'
 import { S3Store } from '../objects/s3-store.ts'
 import { StoreMount } from '../objects/store-mount.ts'
-import { splitKey, type Store } from '../objects/store.ts'
+import { splitKey, type ObjectStore } from '../objects/store.ts'
 import { archiveCandidates, isInStore, parseS3Url } from './store-paths.ts'
 import { bufferOf } from '../objects/bytes.ts'
 import { HEAD_BYTES } from '../objects/spool.ts'
@@ -80,7 +80,7 @@ export class StoreMounts {
       await this.#mountArchive(resolve(archive), archive)
     }
     const mount = this.#mountAt(resolve(path))
-    mount?.name(mount.keyOf(resolve(path)) ?? '')
+    mount?.addNamed(mount.keyOf(resolve(path)) ?? '')
     return path
   }
 
@@ -152,9 +152,9 @@ export class StoreMounts {
 
   /** Replaces the mounted paths of buckets in a text by their `s3://` URLs. */
   withUrls(text: string): string {
-    return this.#buckets.reduce((shown, bucket) => {
+    return this.#buckets.reduce((result, bucket) => {
       const url = `s3://${bucket}`
-      return shown.replaceAll(resolve(url), url).replaceAll(`s3:/${bucket}`, url)
+      return result.replaceAll(resolve(url), url).replaceAll(`s3:/${bucket}`, url)
     }, text)
   }
 
@@ -170,7 +170,7 @@ export class StoreMounts {
     return this.#mounts.find((mount) => mount.keyOf(path) !== undefined)
   }
 
-  #add(root: string, store: Store, cacheBytes?: number): void {
+  #add(root: string, store: ObjectStore, cacheBytes?: number): void {
     const mount = new StoreMount(this.fs, root, new CachedStore(store, cacheBytes))
     this.#mounts.unshift(mount)
     this.fs = mount
@@ -222,7 +222,7 @@ export class StoreMounts {
     this.#archives.set(root, archive)
     const links = archive.links
       .map((link) => join(root, link))
-      .filter((link) => isLivePartitionFolder(basename(link)) || parseFileName(basename(link)))
+      .filter((link) => isLivePartitionDir(basename(link)) || parseFileName(basename(link)))
     this.links.push(...links)
     if (links[0] !== undefined) {
       onNote(
@@ -239,7 +239,7 @@ export class StoreMounts {
     const named = this.#options.paths
       .map((path) => relative(root, resolve(path)).split(sep))
       .filter(([first]) => first !== '..')
-      .map((parts) => parts.slice(-2).findLast((part) => parsePartitionFolder(part) !== undefined))
+      .map((parts) => parts.slice(-2).findLast((part) => parsePartitionDir(part) !== undefined))
     return (key) => {
       const partition = splitKey(splitKey(key).dir).name
       const isSegment = key.endsWith(LOG_SUFFIX) && parseFileName(splitKey(key).name) !== undefined
@@ -264,13 +264,13 @@ export class StoreMounts {
     // Both kinds are recognized by their files, so directories without files are skipped. Examining
     // every level of a deep path would take quadratic time.
     const directories = archive.directories.filter((key) => archive.list(key)().objects.size > 0)
-    const ofBrokers = directories.filter((key) => isDataRoot(this.fs, join(root, key)))
+    const ofBrokers = directories.filter((key) => isLogDir(this.fs, join(root, key)))
     if (ofBrokers.length > 0) return ofBrokers
     const partitions = directories.filter((key) =>
       this.fs.list(join(root, key)).some((name) => parseFileName(name)?.kind === 'log'),
     )
     const [first = ''] = partitions
-    if (partitions.length === 1 && !isLivePartitionFolder(basename(first))) return partitions
+    if (partitions.length === 1 && !isLivePartitionDir(basename(first))) return partitions
     return [...new Set(partitions.map((key) => dirname(key)))]
   }
 }

@@ -8,10 +8,10 @@ import { basename, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import {
-  dataRootOf,
+  logDirOf,
   type FileSystem,
   holdsLog,
-  isDataRoot,
+  isLogDir,
   isFolder,
   parseFileName,
 } from '../../storage/index.ts'
@@ -65,7 +65,7 @@ export function isFileOnDisk(path: string): boolean {
 export function isOrdinary(path: string, fs: FileSystem): boolean {
   const absolute = resolve(path)
   const isOrdinaryDirectory = (): boolean => {
-    if (isDataRoot(fs, absolute)) return true
+    if (isLogDir(fs, absolute)) return true
     const names = fs.list(absolute)
     return (
       !names.includes(WATERMARK_NAME) && names.some((name) => parseFileName(name) !== undefined)
@@ -82,8 +82,8 @@ export function isOrdinary(path: string, fs: FileSystem): boolean {
 export function lacksSegments(path: string, fs: FileSystem): boolean {
   const lacks = (): boolean =>
     isFolder(fs, path) &&
-    !isDataRoot(fs, path) &&
-    dataRootOf(fs, path) === undefined &&
+    !isLogDir(fs, path) &&
+    logDirOf(fs, path) === undefined &&
     !holdsLog(fs, path)
   return bestEffort(lacks) === true
 }

@@ -5,28 +5,28 @@
  */
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
   checkpointedName,
   type FileSystem,
-  isDataRoot,
+  isLogDir,
   isFolder,
   knownEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  parsePartitionFolder,
-  readRootCheckpoint,
+  parsePartitionDir,
+  readLogDirCheckpoint,
   segmentBases,
   topicIdIn,
 } from '../../storage/index.ts'
-import { type Bucket, segmentsOf } from '../tiered/bucket.ts'
+import { type Bucket, remoteSegmentsOf } from '../tiered/bucket.ts'
 import { PartitionView } from '../tiered/partition-view.ts'
 import { RemoteLogMetadata } from '../tiered/remote-log-metadata.ts'
 import type { RemoteLogSource } from '../tiered/remote-log.ts'
 import { orDamage, type RemoteContext } from '../tiered/remote-segment.ts'
-import { RecordReader } from '../read/record-reader.ts'
+import { ListingReader } from '../read/record-reader.ts'
 import { logPlace } from '../locate/log-place.ts'
 
 export interface JoinOptions {
@@ -38,7 +38,7 @@ export interface JoinOptions {
 
 /** Joins a bucket to the partitions in one directory, which is usually a log directory. */
 export class TieredPartitions {
-  readonly root: string
+  readonly logDir: string
   /** The node's layout, or undefined if the directory is not a broker's log directory. */
   readonly node: NodeLayout | undefined
   readonly #fs: FileSystem
@@ -47,14 +47,14 @@ export class TieredPartitions {
   readonly #metadata: RemoteLogMetadata | undefined
 
   /** @param fs the file system without the remote segments */
-  constructor(fs: FileSystem, root: string, options: JoinOptions) {
-    const isBrokers = isDataRoot(fs, root)
-    this.root = root
-    this.node = isBrokers ? new NodeLayout([root], { fs }) : undefined
+  constructor(fs: FileSystem, logDir: string, options: JoinOptions) {
+    const isBrokers = isLogDir(fs, logDir)
+    this.logDir = logDir
+    this.node = isBrokers ? new NodeLayout([logDir], { fs }) : undefined
     this.#fs = fs
     this.#options = options
-    this.#logStartOffsets = readRootCheckpoint(fs, root, LOG_START_OFFSET_CHECKPOINT_NAME)
-    this.#metadata = isBrokers ? new RemoteLogMetadata(fs, root) : undefined
+    this.#logStartOffsets = readLogDirCheckpoint(fs, logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
+    this.#metadata = isBrokers ? new RemoteLogMetadata(fs, logDir) : undefined
   }
 
   /**
@@ -64,9 +64,13 @@ export class TieredPartitions {
   open(name: string): PartitionView | undefined {
     const fs = this.#fs
     const { bucket, context, mayGuess } = this.#options
-    const dir = join(this.root, name)
-    const folder = parsePartitionFolder(name)
-    if (folder === undefined || folder.suffix !== undefined || isKafkasOwn(folder.topic))
+    const dir = join(this.logDir, name)
+    const parsedName = parsePartitionDir(name)
+    if (
+      parsedName === undefined ||
+      parsedName.suffix !== undefined ||
+      isKafkaInternalTopic(parsedName.topic)
+    )
       return undefined
     // A directory that cannot be listed gets no view, and its reader reports the failure.
     const bases = isFolder(fs, dir) ? (bestEffort(() => segmentBases(fs, dir)) ?? []) : []
@@ -75,18 +79,21 @@ export class TieredPartitions {
     const topicId = topicIdIn(fs, dir)
     const stored =
       topicId === undefined
-        ? (bucket.partitionsByName(folder.topic).get(name) ?? [])
-        : bucket.partitionsOfId(topicId).filter(({ partition }) => partition === folder.partition)
+        ? (bucket.partitionsByName(parsedName.topic).get(name) ?? [])
+        : bucket
+            .partitionsOfId(topicId)
+            .filter(({ partition }) => partition === parsedName.partition)
     if (stored.length === 0 && remoteOffsetsOf(this.node, dir) === undefined) return undefined
     const source = {
       name,
       bucket: bucket.name,
-      segments: segmentsOf(stored),
+      segments: remoteSegmentsOf(stored),
       local: {
         logStartOffset: this.#logStartOffsets.get(checkpointedName(name)),
         firstBaseOffset,
         history: knownEpochs(fs, dir),
-        metadata: topicId === undefined ? undefined : this.#metadata?.of(topicId, folder.partition),
+        metadata:
+          topicId === undefined ? undefined : this.#metadata?.of(topicId, parsedName.partition),
       },
     }
     this.#noteNewer(source, dir, bases.at(-1) ?? 0n)
@@ -108,7 +115,7 @@ export class TieredPartitions {
     const facts = orDamage(() => last.facts())
     if (facts instanceof CorruptObjectError) return
     if ((facts.epochs.at(-1)?.epoch ?? 0) < (local?.history.at(-1)?.epoch ?? 0)) return
-    const { logEndOffset } = new RecordReader(logPlace({ fs: this.#fs, dir }))
+    const { logEndOffset } = new ListingReader(logPlace({ fs: this.#fs, dir }))
     if (facts.lastOffset < logEndOffset) return
     this.#options.context.onNote(
       `the bucket is newer than the directory of ${name}: offsets ${logEndOffset} to ${facts.lastOffset} are left out, and can be read from the bucket alone`,

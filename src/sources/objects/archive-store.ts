@@ -5,9 +5,9 @@ import { parseFileName } from '../../storage/index.ts'
 import {
   EMPTY_LISTING,
   type Listing,
-  type Pending,
+  type PendingResult,
   splitKey,
-  type Store,
+  type ObjectStore,
   type StoredObject,
 } from './store.ts'
 
@@ -26,7 +26,7 @@ const ENTRY_HEAP_BYTES = 480
 const HEAP_SHARE = 0.7
 
 /** Reads a range of one file of an archive. */
-export type ReadEntry = (position: number, length: number) => Pending<Buffer>
+export type ReadEntry = (position: number, length: number) => PendingResult<Buffer>
 
 interface Entry extends StoredObject {
   readonly read: ReadEntry
@@ -41,7 +41,7 @@ interface Directory {
  * An archive as a {@link Store}. sources/objects/tar.ts and sources/objects/zip.ts add its entries.
  * Their names are only keys in this store, and are never used as paths on the disk.
  */
-export class ArchiveStore implements Store {
+export class ArchiveStore implements ObjectStore {
   readonly isOverNetwork: boolean
   /** The keys of the symbolic links, which are not followed and not listed. */
   readonly links: string[] = []
@@ -111,11 +111,11 @@ export class ArchiveStore implements Store {
     })
   }
 
-  list(dir: string): Pending<Listing> {
+  list(dir: string): PendingResult<Listing> {
     return () => this.#directories.get(dir) ?? EMPTY_LISTING
   }
 
-  read(object: StoredObject, position: number, length: number): Pending<Buffer> {
+  read(object: StoredObject, position: number, length: number): PendingResult<Buffer> {
     return (object as Entry).read(position, length)
   }
 

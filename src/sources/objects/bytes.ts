@@ -10,7 +10,7 @@ export interface Bytes {
   copy(target: Uint8Array, position: number): void
 }
 
-export const NO_BYTES: Bytes = bytesOf(Buffer.alloc(0))
+export const EMPTY_CONTENT: Bytes = bytesOf(Buffer.alloc(0))
 
 export function bytesOf(buffer: Buffer): Bytes {
   return {
@@ -27,7 +27,7 @@ export function bufferOf(bytes: Bytes, position = 0, length = bytes.size - posit
 }
 
 /** Returns a view of the first `size` bytes, followed by `tail`. */
-export function headOf(bytes: Bytes, size: number, tail: Buffer = Buffer.alloc(0)): Bytes {
+export function prefixOf(bytes: Bytes, size: number, tail: Buffer = Buffer.alloc(0)): Bytes {
   return {
     size: size + tail.length,
     copy(target, position) {

@@ -4,12 +4,12 @@ import { ByteCache } from './byte-cache.ts'
 import { ObjectReader, type ReaderContext } from './object-reader.ts'
 import {
   EMPTY_LISTING,
-  keyIn,
+  joinKey,
   type Listing,
-  type Pending,
+  type PendingResult,
   REQUESTS_AT_ONCE,
   splitKey,
-  type Store,
+  type ObjectStore,
   type StoredObject,
 } from './store.ts'
 
@@ -27,16 +27,16 @@ export interface Location {
  * all objects are read through one cache.
  */
 export class CachedStore {
-  readonly source: Store
+  readonly source: ObjectStore
   readonly #context: ReaderContext
   readonly #listings = new Map<string, Listing>()
-  readonly #requested = new Map<string, Pending<Listing>>()
+  readonly #requested = new Map<string, PendingResult<Listing>>()
   readonly #readers = new WeakMap<StoredObject, ObjectReader>()
   readonly #successors = new WeakMap<StoredObject, StoredObject | undefined>()
   /** The parent of the directory that was listed last. */
   #lastParent: string | undefined
 
-  constructor(source: Store, cacheBytes = CACHE_BYTES) {
+  constructor(source: ObjectStore, cacheBytes = CACHE_BYTES) {
     this.source = source
     this.#context = {
       store: source,
@@ -99,7 +99,7 @@ export class CachedStore {
     return next && this.open(next)
   }
 
-  #request(dir: string): Pending<Listing> {
+  #request(dir: string): PendingResult<Listing> {
     let pending = this.#requested.get(dir)
     if (pending === undefined) this.#requested.set(dir, (pending = this.source.list(dir)))
     return pending
@@ -118,7 +118,7 @@ export class CachedStore {
     const siblings = [...(this.#listings.get(dir)?.directories ?? [])]
     const next = siblings.indexOf(name) + 1
     for (const each of siblings.slice(next, next + REQUESTS_AT_ONCE)) {
-      this.#request(keyIn(dir, each))
+      this.#request(joinKey(dir, each))
     }
   }
 }

@@ -4,12 +4,12 @@ import { StoreError } from '../../base/errors.ts'
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { errorCodeOf, systemErrorReason } from '../../base/platform/system-errors.ts'
 import {
-  changedError,
+  objectChangedError,
   EMPTY_LISTING,
-  keyIn,
+  joinKey,
   type Listing,
-  type Pending,
-  type Store,
+  type PendingResult,
+  type ObjectStore,
   type StoredObject,
 } from './store.ts'
 
@@ -17,7 +17,7 @@ import {
  * Presents the files below a directory of the disk as the objects of a {@link Store}, so that a
  * copy of a bucket is read like the bucket. Symbolic links are followed.
  */
-export class DirectoryStore implements Store {
+export class DirectoryStore implements ObjectStore {
   readonly isOverNetwork = false
   readonly #root: string
 
@@ -29,13 +29,13 @@ export class DirectoryStore implements Store {
     return join(this.#root, key)
   }
 
-  list(dir: string): Pending<Listing> {
+  list(dir: string): PendingResult<Listing> {
     return () => {
       const objects = new Map<string, StoredObject>()
       const directories = new Set<string>()
       try {
         for (const name of readdirSync(this.nameOf(dir))) {
-          const object = this.#find(keyIn(dir, name))
+          const object = this.#find(joinKey(dir, name))
           if (object === 'directory') directories.add(name)
           else if (object !== undefined) objects.set(name, object)
         }
@@ -61,7 +61,7 @@ export class DirectoryStore implements Store {
     }
   }
 
-  read(object: StoredObject, position: number, length: number): Pending<Buffer> {
+  read(object: StoredObject, position: number, length: number): PendingResult<Buffer> {
     return () => {
       const path = this.nameOf(object.key)
       let fd: number | undefined
@@ -78,7 +78,7 @@ export class DirectoryStore implements Store {
       } finally {
         if (fd !== undefined) closeSync(fd)
       }
-      throw changedError(path)
+      throw objectChangedError(path)
     }
   }
 

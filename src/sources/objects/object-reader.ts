@@ -3,7 +3,7 @@ import { KafkatsError } from '../../base/errors.ts'
 import { WouldBlock } from '../../storage/index.ts'
 import type { ByteCache, Cached } from './byte-cache.ts'
 import type { Bytes } from './bytes.ts'
-import type { Pending, Store, StoredObject } from './store.ts'
+import type { PendingResult, ObjectStore, StoredObject } from './store.ts'
 
 const BLOCK_BYTES = 256 * 1024
 const MAX_WINDOW_BYTES = 8 * 1024 * 1024
@@ -16,7 +16,7 @@ const WINDOWS_AHEAD = 2
 
 /** The state that all readers of one store share. */
 export interface ReaderContext {
-  readonly store: Store
+  readonly store: ObjectStore
   readonly cache: ByteCache
   /** Returns the reader of the object that is likely to be read after this one, if there is one. */
   readonly after: (object: StoredObject) => ObjectReader | undefined
@@ -26,7 +26,7 @@ export interface ReaderContext {
 
 interface Range extends Cached {
   readonly start: number
-  readonly pending: Pending<Buffer>
+  readonly pending: PendingResult<Buffer>
   bytes: Buffer | undefined
 }
 

@@ -8,7 +8,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import {
   type FileStat,
-  type FolderEntries,
+  type DirEntries,
   ForwardingFileSystem,
   type OpenFile,
   type OpenMode,
@@ -105,7 +105,7 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
     return [...new Set(found.names())].sort()
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     return this.#find(dir) === 'below' ? this.below.entries?.(dir) : undefined
   }
 

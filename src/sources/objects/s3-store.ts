@@ -18,10 +18,10 @@ import {
 } from './s3-messages.ts'
 import {
   AccessDeniedError,
-  changedError,
+  objectChangedError,
   type Listing,
-  type Pending,
-  type Store,
+  type PendingResult,
+  type ObjectStore,
   type StoredObject,
 } from './store.ts'
 
@@ -56,7 +56,7 @@ interface Call {
  * finds the credentials. This thread posts a request, sleeps in `Atomics.wait` when it needs the
  * response, and then takes the response from the port.
  */
-export class S3Store implements Store {
+export class S3Store implements ObjectStore {
   readonly isOverNetwork = true
   readonly #bucket: string
   readonly #options: S3StoreOptions
@@ -101,7 +101,7 @@ export class S3Store implements Store {
     return key === '' ? `s3://${this.#bucket}` : `s3://${this.#bucket}/${key}`
   }
 
-  list(dir: string): Pending<Listing> {
+  list(dir: string): PendingResult<Listing> {
     const prefix = dir === '' ? '' : `${dir}/`
     const pending = this.#send<S3Listing>({ kind: 'list', prefix }, dir)
     return () => {
@@ -115,14 +115,14 @@ export class S3Store implements Store {
     }
   }
 
-  read(object: StoredObject, position: number, length: number): Pending<Buffer> {
+  read(object: StoredObject, position: number, length: number): PendingResult<Buffer> {
     const { key } = object
     const pending = this.#send<S3Range>({ kind: 'read', key, position, length }, key)
     return () => {
       const { bytes, etag, size = object.size } = pending()
       const file = this.nameOf(key)
       // The ETags are compared here because some servers ignore If-Match.
-      if (size !== object.size || etagsDiffer(etag, object.etag)) throw changedError(file)
+      if (size !== object.size || etagsDiffer(etag, object.etag)) throw objectChangedError(file)
       if (bytes !== undefined) return Buffer.from(bytes)
       throw new StoreError(`cannot read ${file}: the server does not send parts of objects`, {
         file,
@@ -136,7 +136,7 @@ export class S3Store implements Store {
     void this.#worker.terminate()
   }
 
-  #send<T extends S3Listing | S3Range>(request: S3Request, key: string): Pending<T> {
+  #send<T extends S3Listing | S3Range>(request: S3Request, key: string): PendingResult<T> {
     let arrive = (): void => undefined
     const arrival = new Promise<void>((resolve) => (arrive = resolve))
     const call: Call = { outcome: this.#death, arrival, arrive }
@@ -219,7 +219,7 @@ function errorOf(
       },
     )
   }
-  if (name === 'InvalidRange') return changedError(file)
+  if (name === 'InvalidRange') return objectChangedError(file)
   if (name === 'NoSuchBucket') {
     return failed('the bucket does not exist', 'for another server than AWS, add --s3-endpoint URL')
   }

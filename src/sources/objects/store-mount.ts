@@ -38,7 +38,7 @@ export class StoreMount extends ReadOnlyMount {
    * Registers a key that the user named, and lists it at once, so that a bucket that cannot be read
    * fails here.
    */
-  name(key: string): void {
+  addNamed(key: string): void {
     const { objects, directories } = this.store.list(key)
     if (objects.size + directories.size > 0) this.#named.add(key)
   }
@@ -46,20 +46,20 @@ export class StoreMount extends ReadOnlyMount {
   protected find(path: string): Mounted {
     const key = this.keyOf(path)
     if (key === undefined) return 'below'
-    const { dir, name } = splitKey(key)
+    const { dir, name: addNamed } = splitKey(key)
     const isKnown = key === '' || [...this.#named].some((named) => isWithin(named, key))
-    if (isKnown || this.#list(dir).directories.has(name)) {
+    if (isKnown || this.#list(dir).directories.has(addNamed)) {
       return { kind: 'directory', names: () => namesOf(this.#list(key)) }
     }
-    const object = this.#list(dir).objects.get(name)
-    if (object === undefined || isLock(name)) return 'absent'
+    const object = this.#list(dir).objects.get(addNamed)
+    if (object === undefined || isLock(addNamed)) return 'absent'
     return {
       kind: 'file',
       size: () => object.size,
       mtimeMs: object.mtimeMs,
       open: () => {
         const reader = this.store.open(object)
-        if (name.endsWith('index') && object.size <= MAX_WHOLE_INDEX_BYTES) reader.prefetch()
+        if (addNamed.endsWith('index') && object.size <= MAX_WHOLE_INDEX_BYTES) reader.prefetch()
         return reader
       },
     }

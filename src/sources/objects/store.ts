@@ -7,7 +7,7 @@ import { StoreError } from '../../base/errors.ts'
  * A key is the path of an object or a directory in the store, with `/` between its parts and none
  * at its ends. The key of the top directory is the empty string.
  */
-export interface Store {
+export interface ObjectStore {
   /** Whether each call is a request over the network. */
   readonly isOverNetwork: boolean
   /** Returns the name of a key for messages, such as its URL. */
@@ -15,12 +15,12 @@ export interface Store {
   /**
    * Lists the direct children of a directory. The listing is empty if the directory does not exist.
    */
-  list(dir: string): Pending<Listing>
+  list(dir: string): PendingResult<Listing>
   /**
    * Reads exactly `length` bytes, which must lie inside the object. The returned buffer belongs to
    * the caller.
    */
-  read(object: StoredObject, position: number, length: number): Pending<Buffer>
+  read(object: StoredObject, position: number, length: number): PendingResult<Buffer>
   close(): void
 }
 
@@ -49,12 +49,12 @@ export const EMPTY_LISTING: Listing = { objects: new Map(), directories: new Set
  *
  * @throws StoreError, CorruptObjectError, and WouldBlock where blocking is not allowed
  */
-export type Pending<T> = () => T
+export type PendingResult<T> = () => T
 
 /** The number of requests for small objects that are made at once. */
 export const REQUESTS_AT_ONCE = 16
 
-export function keyIn(dir: string, name: string): string {
+export function joinKey(dir: string, name: string): string {
   return dir === '' ? name : `${dir}/${name}`
 }
 
@@ -66,7 +66,7 @@ export function splitKey(key: string): { readonly dir: string; readonly name: st
 /** Thrown if the credentials are valid, but do not allow the request. */
 export class AccessDeniedError extends StoreError {}
 
-export function changedError(name: string): StoreError {
+export function objectChangedError(name: string): StoreError {
   return new StoreError(`${name} has changed while it was read`, {
     file: name,
     hint: 'run the command again when nothing writes there',

@@ -24,7 +24,7 @@ const REAL_SIZE_POSITION = 483
 const NUMBER_BYTES = 12
 
 /** A range of bytes, such as a part of a sparse file that is not a hole. */
-export interface Extent {
+export interface TarExtent {
   readonly position: number
   readonly length: number
 }
@@ -37,12 +37,12 @@ export interface TarEntry {
   /** The size of the file in bytes, including its holes. */
   readonly size: number
   /** The range of the archive in which the entry's bytes are stored. */
-  readonly stored: Extent
+  readonly stored: TarExtent
   /**
    * The ranges of a sparse file to which the stored bytes belong, in order. Undefined for any other
    * file.
    */
-  readonly extents: readonly Extent[] | undefined
+  readonly extents: readonly TarExtent[] | undefined
 }
 
 /**
@@ -168,7 +168,7 @@ function parseHeader(block: Buffer, pax: Buffer | undefined): Header | undefined
 
 interface Sparse {
   readonly size: number
-  readonly extents: readonly Extent[]
+  readonly extents: readonly TarExtent[]
   readonly path?: string
 }
 
@@ -213,14 +213,14 @@ function paxSparse(pax: string, blocks: Blocks): Sparse | undefined {
   return { size: Number(size), extents: extentsOf(numbers.map(Number)), ...(path && { path }) }
 }
 
-function extentsOf(numbers: readonly number[]): Extent[] {
+function extentsOf(numbers: readonly number[]): TarExtent[] {
   return Array.from({ length: numbers.length >> 1 }, (_, i) => ({
     position: numbers[2 * i] ?? 0,
     length: numbers[2 * i + 1] ?? 0,
   }))
 }
 
-function fits(extents: readonly Extent[], size: number, storedBytes: number): boolean {
+function fits(extents: readonly TarExtent[], size: number, storedBytes: number): boolean {
   const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0
   return (
     isCount(size) &&

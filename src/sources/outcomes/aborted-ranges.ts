@@ -1,9 +1,9 @@
 import type { Int64 } from './int64.ts'
 
 /** The number of transactions below which `forgetBelow` is not worth a loop over all producers. */
-const LEAST_TO_FORGET = 16_384
+const MIN_COUNT_TO_FORGET = 16_384
 /** The length from which a producer's list of offsets moves to a typed array. */
-const MOST_IN_HEAP = 1024
+const MAX_HEAP_OFFSETS = 1024
 
 /**
  * The offset ranges of aborted transactions, by producer. Readers ask it whether a transactional
@@ -12,7 +12,7 @@ const MOST_IN_HEAP = 1024
 export class AbortedRanges {
   readonly #byProducer = new Map<Int64, ProducerRanges>()
   #count = 0
-  #forgetsAt = LEAST_TO_FORGET
+  #forgetsAt = MIN_COUNT_TO_FORGET
 
   /**
    * Adds an aborted transaction, where `lastOffset` is the offset of its marker. The transactions
@@ -43,7 +43,7 @@ export class AbortedRanges {
       if (left === 0) this.#byProducer.delete(producerId)
       this.#count += left
     }
-    this.#forgetsAt = Math.max(LEAST_TO_FORGET, 2 * this.#count)
+    this.#forgetsAt = Math.max(MIN_COUNT_TO_FORGET, 2 * this.#count)
     return true
   }
 }
@@ -65,7 +65,7 @@ class ProducerRanges {
     const at = 2 * this.#count++
     if (typeof firstOffset === 'bigint' || typeof lastOffset === 'bigint') {
       if (!Array.isArray(this.#offsets)) this.#offsets = [...this.#offsets.subarray(0, at)]
-    } else if (at === this.#offsets.length && at >= MOST_IN_HEAP && this.#hasOnlyNumbers) {
+    } else if (at === this.#offsets.length && at >= MAX_HEAP_OFFSETS && this.#hasOnlyNumbers) {
       const longer = new Float64Array(2 * at)
       longer.set(this.#offsets as ArrayLike<number>)
       this.#offsets = longer

@@ -30,5 +30,5 @@ export function* decidedBatches(
   }
   if (errors.length > errorCount) outcomes.damaged()
   for (const marker of outcomes.lostAtEnd()) yield batchAt(markerBytes(marker))
-  for (const doubt of outcomes.doubts) onNote?.(doubtText(doubt, partition.shown))
+  for (const doubt of outcomes.doubts) onNote?.(doubtText(doubt, partition.displayPath))
 }

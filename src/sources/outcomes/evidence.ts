@@ -6,8 +6,8 @@
 import { countUpTo } from '../../base/collections/count-while.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { Absence } from '../losses/absence.ts'
-import type { Completeness, LogPlace } from '../locate/log-place.ts'
-import type { FormerLog } from '../locate/former-log.ts'
+import type { LogCompleteness, LogPlace } from '../locate/log-place.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../losses/missing-offsets.ts'
 import type { OngoingTransaction } from './open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
@@ -41,27 +41,27 @@ type Producers = ReadonlyMap<bigint, ProducerSnapshotEntry>
 export class TransactionEvidence {
   readonly missing: MissingOffsets
   readonly #log: LogPlace
-  readonly #former: FormerLog
+  readonly #expected: ExpectedLog
   /**
    * The producer snapshots that were read, by offset. The value is undefined for a damaged
    * snapshot.
    */
   readonly #snapshots = new Map<bigint, Producers | undefined>()
   #aborts: ListedAborts | undefined
-  #completeness: Completeness | undefined
+  #completeness: LogCompleteness | undefined
 
   constructor(log: LogPlace) {
     this.missing = new MissingOffsets(log)
     this.#log = log
-    this.#former = this.missing.former
+    this.#expected = this.missing.expected
   }
 
-  get completeness(): Completeness {
+  get completeness(): LogCompleteness {
     return (this.#completeness ??= this.#log.completeness())
   }
 
   get aborts(): ListedAborts {
-    return (this.#aborts ??= new ListedAborts(this.#former))
+    return (this.#aborts ??= new ListedAborts(this.#expected))
   }
 
   /**
@@ -69,7 +69,7 @@ export class TransactionEvidence {
    * undefined if the gap is inside one segment.
    */
   betweenSegments({ from, to }: OffsetSpan): OffsetSpan | undefined {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     const base = bases[countUpTo(bases, to) - 1]
     return base !== undefined && base > from ? { from, to: base } : undefined
   }
@@ -80,7 +80,7 @@ export class TransactionEvidence {
    */
   afterEnd(logEndOffset: bigint, isDamaged = false): Absence | undefined {
     const absence = this.missing.atEnd(logEndOffset, isDamaged)
-    const hasLaterSnapshot = (this.#former.snapshots.at(-1) ?? 0n) > logEndOffset
+    const hasLaterSnapshot = (this.#expected.snapshots.at(-1) ?? 0n) > logEndOffset
     return absence ?? (hasLaterSnapshot ? this.missing.atEnd(logEndOffset, true) : undefined)
   }
 
@@ -91,7 +91,7 @@ export class TransactionEvidence {
    */
   boundsOf(transaction: OngoingTransaction, { from, to }: OffsetSpan): SnapshotBounds {
     const { producerId, producerEpoch, lastOffset } = transaction
-    const { snapshots } = this.#former
+    const { snapshots } = this.#expected
     let openAt = from
     let forgottenAt: bigint | undefined
     for (const offset of snapshots.slice(countUpTo(snapshots, from))) {
@@ -116,7 +116,7 @@ export class TransactionEvidence {
 
   #producersAt(offset: bigint): Producers | undefined {
     if (!this.#snapshots.has(offset)) {
-      const entries = findProducersAt(this.#former, offset)?.producers
+      const entries = findProducersAt(this.#expected, offset)?.producers
       this.#snapshots.set(offset, entries && new Map(entries.map((it) => [it.producerId, it])))
     }
     return this.#snapshots.get(offset)

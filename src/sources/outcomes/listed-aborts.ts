@@ -14,7 +14,7 @@ import {
   offsetsOfFiles,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
-import type { FormerLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions } from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
@@ -22,7 +22,7 @@ import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { readTxnIndex } from './side-files.ts'
 
 /** The result of reading all batches of one segment. */
-interface Walked {
+interface SegmentFindings {
   /** The offset after the segment's last intact batch. */
   endOffset: bigint
   endsInDamage: boolean
@@ -35,7 +35,7 @@ interface Walked {
  * lost segments have left behind.
  */
 export class ListedAborts {
-  readonly #former: FormerLog
+  readonly #expected: ExpectedLog
   /** The base offsets of present and lost segments, rising. */
   readonly #bases: readonly bigint[]
   /**
@@ -46,15 +46,15 @@ export class ListedAborts {
   /** The entries of all intact indexes, in the order of their markers. */
   readonly #all: readonly AbortedTxn[]
   readonly #byProducer: ReadonlyMap<bigint, readonly AbortedTxn[]>
-  readonly #walked = new Map<bigint, Walked>()
+  readonly #walked = new Map<bigint, SegmentFindings>()
   readonly #walks: RepeatedWalks
   #isAnyUnlisted: boolean | undefined
 
-  constructor(former: FormerLog) {
-    this.#walks = new RepeatedWalks(readOnlyContext(former.fs, former.dir))
-    this.#former = former
-    const indexed = offsetsOfFiles(former.fs.list(former.dir), TXN_INDEX_SUFFIX)
-    const bases = new Set([...former.bases, ...former.lostBases, ...indexed])
+  constructor(expected: ExpectedLog) {
+    this.#walks = new RepeatedWalks(readOnlyContext(expected.fs, expected.dir))
+    this.#expected = expected
+    const indexed = offsetsOfFiles(expected.fs.list(expected.dir), TXN_INDEX_SUFFIX)
+    const bases = new Set([...expected.bases, ...expected.lostBases, ...indexed])
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
     for (const base of indexed) this.#indexes.set(base, this.#read(base))
     this.#all = [...this.#indexes.values()].flatMap((entries) => entries ?? [])
@@ -109,13 +109,13 @@ export class ListedAborts {
    */
   probablyCovers(span: OffsetSpan): boolean {
     const lacksOnlyLog = (base: bigint): boolean =>
-      this.#former.lostBases.includes(base) && !this.#indexes.has(base)
+      this.#expected.lostBases.includes(base) && !this.#indexes.has(base)
     if (this.#indexes.size === 0) return !this.#hasUnlistedAbort
     return this.#everySegment(span, (base) => lacksOnlyLog(base) || this.#isComplete(base))
   }
 
   get #hasUnlistedAbort(): boolean {
-    return (this.#isAnyUnlisted ??= this.#former.bases.some(
+    return (this.#isAnyUnlisted ??= this.#expected.bases.some(
       (base) => this.#walk(base).hasUnlistedAbort,
     ))
   }
@@ -124,14 +124,14 @@ export class ListedAborts {
    * Whether `test` is true for the base offset of every segment that had offsets of the span. It is
    * also false if it is unknown which segment had some of the offsets.
    */
-  #everySegment({ from, to }: OffsetSpan, holds: (base: bigint) => boolean): boolean {
+  #everySegment({ from, to }: OffsetSpan, test: (base: bigint) => boolean): boolean {
     // A snapshot may be all that is left of a segment.
-    const starts = [this.#bases, this.#former.snapshots].flatMap((offsets) =>
+    const starts = [this.#bases, this.#expected.snapshots].flatMap((offsets) =>
       offsets.slice(countUpTo(offsets, from), countUpTo(offsets, to - 1n)),
     )
     return [from, ...starts].every((offset) => {
       const base = this.#segmentOf(offset)
-      return this.#hasReached(base, offset) && holds(base)
+      return this.#hasReached(base, offset) && test(base)
     })
   }
 
@@ -144,10 +144,10 @@ export class ListedAborts {
    * belong to a later segment that is lost with all its indexes.
    */
   #hasReached(base: bigint, offset: bigint): boolean {
-    const { bases, snapshots } = this.#former
+    const { bases, snapshots } = this.#expected
     if (base < 0n) return false
     if (offset <= highest(base, this.#indexes.get(base)?.at(-1)?.lastOffset)) return true
-    if (offset < this.#former.segment(base).endOffset) return true
+    if (offset < this.#expected.segment(base).endOffset) return true
     if (positionAmong(bases, base) < 0) return false
     const { endOffset, endsInDamage } = this.#walk(base)
     return offset < endOffset || (endsInDamage && !snapshots.includes(offset))
@@ -159,7 +159,7 @@ export class ListedAborts {
    * was lost.
    */
   #isComplete(base: bigint): boolean {
-    const { fs, dir, bases } = this.#former
+    const { fs, dir, bases } = this.#expected
     const isListed = this.#indexes.get(base) !== undefined
     if (positionAmong(bases, base) < 0) return isListed
     if (this.#indexes.has(base) && !isListed) return false
@@ -168,7 +168,7 @@ export class ListedAborts {
     return hasSideFiles && !this.#hasUnlistedAbort
   }
 
-  #walk(base: bigint): Walked {
+  #walk(base: bigint): SegmentFindings {
     const known = this.#walked.get(base)
     if (known !== undefined) return known
     const walked = { endOffset: base, endsInDamage: false, hasUnlistedAbort: false }
@@ -194,9 +194,9 @@ export class ListedAborts {
    * so one impossible entry discredits all of them.
    */
   #read(base: bigint): AbortedTxn[] | undefined {
-    const { bases } = this.#former
+    const { bases } = this.#expected
     const entries: AbortedTxn[] = []
-    const isWhole = ifIntact(() => readTxnIndex(this.#former, base, (txn) => entries.push(txn)))
+    const isWhole = ifIntact(() => readTxnIndex(this.#expected, base, (txn) => entries.push(txn)))
     if (isWhole !== true) return undefined
     const end = bases[countUpTo(bases, base)] ?? MAX_INT64
     const isSound = entries.every(

@@ -14,7 +14,7 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
-import { type OngoingTransaction, OpenTransactions, outcomeOf } from './open-transactions.ts'
+import { type OngoingTransaction, OpenTransactions, markerOutcomeOf } from './open-transactions.ts'
 import type { PartitionWalk } from '../scan/partition-walk.ts'
 import type { SnapshotBounds, TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
@@ -36,7 +36,7 @@ interface Hole extends OffsetSpan {
 }
 
 /** A transaction that was open at a hole, and may have ended there. */
-interface Undecided extends SnapshotBounds {
+interface UndecidedTransaction extends SnapshotBounds {
   /**
    * The transaction as far as it was read. The search replaces this at each of its later batches.
    */
@@ -48,7 +48,7 @@ interface Undecided extends SnapshotBounds {
 }
 
 /** A transaction whose marker is lost. */
-interface Ended extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
+interface EndedTransaction extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
   readonly transaction: OngoingTransaction
   /** The ranges of missing offsets in which the marker may have been. */
   readonly spans: readonly OffsetSpan[]
@@ -56,7 +56,7 @@ interface Ended extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
   readonly sharedOffset?: bigint | undefined
 }
 
-export interface SearchResult {
+export interface MarkerSearchResult {
   /** The lost markers, in the order of their offsets. */
   readonly markers: readonly LostMarker[]
   readonly doubts: readonly TransactionInDoubt[]
@@ -78,8 +78,8 @@ export class MarkerSearch {
   readonly #open: OpenTransactions
   readonly #holes: Hole[] = []
   /** The transactions that are still undecided, by producer id. */
-  readonly #undecided = new Map<bigint, Undecided>()
-  readonly #ended: Ended[] = []
+  readonly #undecided = new Map<bigint, UndecidedTransaction>()
+  readonly #ended: EndedTransaction[] = []
   readonly #doubts: TransactionInDoubt[] = []
   #lossEnd = 0n
 
@@ -95,7 +95,11 @@ export class MarkerSearch {
    * @param isLacking whether a gap stands for damage that the walk cannot see, because it reads a
    * repaired view of the log
    */
-  run(walk: PartitionWalk, start: bigint, isLacking: (gap: OffsetSpan) => boolean): SearchResult {
+  run(
+    walk: PartitionWalk,
+    start: bigint,
+    isLacking: (gap: OffsetSpan) => boolean,
+  ): MarkerSearchResult {
     let from = start
     let [isDamaged, isSegmentDamaged] = [false, false]
     let segment: string | undefined
@@ -103,7 +107,7 @@ export class MarkerSearch {
       if (event.kind === 'damage') isDamaged = true
       if (event.kind !== 'batch' || event.batch.lastOffset < start) continue
       const { batch } = event
-      if (batch.isControl && ifIntact(() => [outcomeOf(batch)]) === undefined) {
+      if (batch.isControl && ifIntact(() => [markerOutcomeOf(batch)]) === undefined) {
         isDamaged = true
         continue
       }
@@ -193,7 +197,7 @@ export class MarkerSearch {
     const undecided = this.#undecided.get(batch.producerId)
     if (undecided !== undefined) {
       if (this.#hasEndedBefore(undecided, batch)) this.#end(undecided, batch.baseOffset)
-      else if (outcomeOf(batch) !== undefined) this.#follow(undecided, batch)
+      else if (markerOutcomeOf(batch) !== undefined) this.#endAtNextMarker(undecided, batch)
     }
     this.#open.observe(batch)
     if (undecided !== undefined)
@@ -204,12 +208,13 @@ export class MarkerSearch {
    * Whether the transaction must have ended before `batch`, which is the next batch of its
    * producer.
    */
-  #hasEndedBefore(undecided: Undecided, batch: Batch): boolean {
+  #hasEndedBefore(undecided: UndecidedTransaction, batch: Batch): boolean {
     const { transaction, endedBy, mayBeLoss, lastBeforeHole } = undecided
     if (endedBy <= batch.baseOffset) return true
     if (!mayBeLoss || lastBeforeHole < transaction.lastOffset) return false
     // The index would list the transaction if this marker had ended it.
-    if (outcomeOf(batch) === 'abort') return this.#evidence.aborts.hasEntriesAt(batch.baseOffset)
+    if (markerOutcomeOf(batch) === 'abort')
+      return this.#evidence.aborts.hasEntriesAt(batch.baseOffset)
     // With KIP-890, a transaction's own marker has the next epoch.
     const lastEpoch = transaction.producerEpoch + Number(batch.isControl)
     return !batch.isTransactional || batch.producerEpoch > lastEpoch
@@ -220,12 +225,12 @@ export class MarkerSearch {
    * the transaction's own, or if the lost one was a commit too. Where neither is proven, the
    * records before the hole are in doubt.
    */
-  #follow(undecided: Undecided, marker: Batch): void {
+  #endAtNextMarker(undecided: UndecidedTransaction, marker: Batch): void {
     const { transaction, openAt, mayBeLoss, lastBeforeHole } = undecided
     this.#undecided.delete(transaction.producerId)
     // Among files that the user has picked, it is only a guess that compaction explains a gap.
     if (!mayBeLoss && this.#evidence.completeness !== 'collected') return
-    const isCommit = outcomeOf(marker) === 'commit'
+    const isCommit = markerOutcomeOf(marker) === 'commit'
     // If a commit raises the epoch, all batches of the epoch before are one transaction.
     const isOwn =
       lastBeforeHole < transaction.lastOffset && marker.producerEpoch > transaction.producerEpoch
@@ -238,7 +243,7 @@ export class MarkerSearch {
   }
 
   /** Whether the marker may be in a file that was not given. No error reports such a gap, so a commit must not be guessed. */
-  #needsProof({ transaction, mayBeLoss }: Undecided): boolean {
+  #needsProof({ transaction, mayBeLoss }: UndecidedTransaction): boolean {
     const isUnreported = mayBeLoss && this.#lossEnd <= transaction.firstOffset
     return isUnreported && this.#evidence.completeness !== 'whole'
   }
@@ -254,7 +259,7 @@ export class MarkerSearch {
    * committed unless an index may be lost too.
    * @param before a further offset that the marker is known to lie below
    */
-  #end(undecided: Undecided, before?: bigint): void {
+  #end(undecided: UndecidedTransaction, before?: bigint): void {
     const { transaction, openAt, endedBy } = undecided
     const to = lowest(endedBy, before)
     const isInDoubt = !this.#isCovered({ from: openAt, to })
@@ -321,8 +326,8 @@ export class MarkerSearch {
    * Gives each lost marker one of the missing offsets, and returns the result. Every marker had an
    * offset of its own, so there is one for each if the markers whose ranges end first choose first.
    */
-  #result(endOffset: bigint): SearchResult {
-    const endOf = ({ spans }: Ended): bigint => spans.at(-1)?.to ?? 0n
+  #result(endOffset: bigint): MarkerSearchResult {
+    const endOf = ({ spans }: EndedTransaction): bigint => spans.at(-1)?.to ?? 0n
     const free = new FreeOffsets()
     const markers: LostMarker[] = []
     for (const ended of this.#ended.sort((a, b) => Number(endOf(a) - endOf(b)))) {

@@ -78,7 +78,7 @@ export function ongoingIn(producers: readonly ProducerSnapshotEntry[]): OngoingT
  * Returns the outcome in a transaction marker; undefined for any other batch, and for a marker that
  * the cleaner has emptied. A control batch must have all its bytes, not only its header.
  */
-export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undefined {
+export function markerOutcomeOf(batch: Batch): CompletedTransaction['outcome'] | undefined {
   if (!batch.isControl || !(batch instanceof RecordBatch)) return undefined
   const bytes = batch.moveCursor(cursor)
   if (!cursor.next()) return undefined
@@ -168,7 +168,7 @@ export class OpenTransactions {
     const lastOffset = lastOffsetOf(offsets)
     const open = this.#find(producerId)
     if (batch.isControl) {
-      const outcome = outcomeOf(batch)
+      const outcome = markerOutcomeOf(batch)
       if (outcome === undefined || open === undefined) return undefined
       this.#openCount--
       open.outcome = outcome

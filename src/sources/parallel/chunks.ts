@@ -11,9 +11,9 @@ import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import type { Task, WorkAhead } from '../../base/platform/work-ahead.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import { checkChunk, headerBytesOf } from './prefix.ts'
+import { checkChunk, keptHeaderBytes } from './prefix.ts'
 
-export const CHUNK_BYTES = 4 * 1024 * 1024
+export const CHECKSUM_CHUNK_BYTES = 4 * 1024 * 1024
 /**
  * The total size of the logs from which worker threads are used. Below it they cost more than they
  * save, because each has to start and to compile the code again. One thread checks 2 GiB in less
@@ -184,7 +184,7 @@ class LogChunks implements BatchesAhead {
 
   #pass(headers: Buffer): void {
     this.#position += headers.readInt32BE(this.#at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
-    this.#at += headerBytesOf(headers, this.#at)
+    this.#at += keptHeaderBytes(headers, this.#at)
   }
 
   #enter(chunk: number): void {

@@ -18,7 +18,7 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { BatchScanner, type OpenFile } from '../../storage/index.ts'
 import { FindingReporter } from '../finding.ts'
 import { verifyRecords } from '../scan/record-check.ts'
-import { findStart } from '../scan/walk-start.ts'
+import { findBatchStart } from '../scan/walk-start.ts'
 
 /**
  * The largest batch that a worker checks. A larger one is left to the walk, which checks the bytes
@@ -56,7 +56,7 @@ export function* checkChunk(
   deep: boolean,
 ): Generator<{ readonly header: Buffer; readonly position: number }, void, void> {
   const { to, end } = range
-  const start = findStart(file, baseOffset, range)
+  const start = findBatchStart(file, baseOffset, range)
   if (start === undefined) return
   using scanner = new BatchScanner(file, { read: 'headers', start, end, readTo: to })
   const check = new SoundnessCheck(file, scanner, deep)
@@ -64,7 +64,7 @@ export function* checkChunk(
     const batch = scanner.nextLazy()
     if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) return
     if (!check.isSound(batch)) return
-    const length = headerBytesOf(batch.buffer, 0)
+    const length = keptHeaderBytes(batch.buffer, 0)
     // The scanner's buffer already has all bytes of a small control batch, unless it ends inside
     // the batch.
     const { buffer } = length > batch.buffer.length ? scanner.whole(batch) : batch
@@ -76,7 +76,7 @@ export function* checkChunk(
  * Returns how many bytes are kept of the batch that begins at `at`: its header, or all of a small
  * control batch.
  */
-export function headerBytesOf(bytes: Buffer, at: number): number {
+export function keptHeaderBytes(bytes: Buffer, at: number): number {
   const size = bytes.readInt32BE(at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
   if (bytes.readInt8(at + MAGIC_POSITION) < MAGIC_VALUE_V2)
     return Math.min(size, LEGACY_HEADER_V1_BYTES)
@@ -89,8 +89,8 @@ class SoundnessCheck {
   readonly #scanner: BatchScanner
   readonly #path: string
   readonly #deep: boolean
-  #found = 0
-  readonly #reporter = new FindingReporter(() => this.#found++)
+  #findingCount = 0
+  readonly #reporter = new FindingReporter(() => this.#findingCount++)
 
   constructor(file: OpenFile, scanner: BatchScanner, deep: boolean) {
     this.#scanner = scanner
@@ -102,12 +102,14 @@ class SoundnessCheck {
     const { magic, crc } = batch
     if (magic < 0 || magic > MAGIC_VALUE_V2) return false
     const scanner = this.#scanner
-    const isProven = scanner.isRecordBatch && scanner.provesCrc()
+    const isProven = scanner.isRecordBatch && scanner.hasVerifiedCrc()
     if (!isProven && crc !== scanner.computeCrc(batch)) return false
     if (!this.#deep) return true
     // Legacy messages and negative record counts are left to the walk.
     if (!(batch instanceof RecordBatch) || batch.count < 0) return false
     const whole = this.#scanner.whole(batch)
-    return verifyRecords(whole, this.#path, this.#reporter) === batch.count && this.#found === 0
+    return (
+      verifyRecords(whole, this.#path, this.#reporter) === batch.count && this.#findingCount === 0
+    )
   }
 }

@@ -2,10 +2,14 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
-import { isLivePartitionFolder, parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
+import { isLivePartitionDir, parsePartitionDir, topicIdIn } from '../../storage/index.ts'
 import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../locate/source.ts'
-import { folderSource, type RecordSource, type TopicChanges } from './record-source.ts'
+import {
+  partitionDirSource,
+  type PartitionSource,
+  type FollowedTopicChanges,
+} from './record-source.ts'
 
 /**
  * The minimum interval between two listings of a log directory. It may have thousands of entries,
@@ -19,13 +23,18 @@ const LISTING_MS = 1000
  * first.
  * @param alreadyRead the partitions that the reader has already
  */
-export function addedFolders(source: Source, read: readonly RecordSource[]): TopicChanges {
+export function watchAddedPartitions(
+  source: Source,
+  alreadyRead: readonly PartitionSource[],
+): FollowedTopicChanges {
   const { fs, allReplicas } = source
   const keyOf = ({ dir, name }: Pick<PartitionPath, 'dir' | 'name'>): string =>
     allReplicas ? dir : name
-  const roots = source.chosen.filter((found) => found.kind === 'data-root')
+  const logDirs = source.chosen.filter((found) => found.kind === 'data-root')
   const present = source.chosen.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
-  const known = new Set(read.flatMap(({ folder }) => (folder ? keyOf(folder) : [])))
+  const known = new Set(
+    alreadyRead.flatMap(({ partitionDir }) => (partitionDir ? keyOf(partitionDir) : [])),
+  )
   // The directories that a deleted topic has left on a broker stay unread. Their topic ids are
   // kept, so that they do not hide a new topic of the same name.
   const leftOver = new Map(
@@ -35,25 +44,29 @@ export function addedFolders(source: Source, read: readonly RecordSource[]): Top
   )
   let listedAtMs = performance.now()
 
-  const addedIn = (root: (typeof roots)[number]): RecordSource[] =>
-    (ifIntact(() => fs.list(root.dir)) ?? []).filter(isLivePartitionFolder).flatMap((name) => {
-      const dir = join(root.dir, name)
-      const folder = parsePartitionFolder(name)
-      if (known.has(keyOf({ dir, name })) || folder === undefined || !source.chooses(folder))
+  const addedIn = (logDir: (typeof logDirs)[number]): PartitionSource[] =>
+    (ifIntact(() => fs.list(logDir.dir)) ?? []).filter(isLivePartitionDir).flatMap((name) => {
+      const dir = join(logDir.dir, name)
+      const partitionDir = parsePartitionDir(name)
+      if (
+        known.has(keyOf({ dir, name })) ||
+        partitionDir === undefined ||
+        !source.chooses(partitionDir)
+      )
         return []
       if (leftOver.has(dir) && leftOver.get(dir) === topicIdIn(fs, dir)) return []
-      const path = partitionPath(fs, dir, join(root.shown, name))
+      const path = partitionPath(fs, dir, join(logDir.displayPath, name))
       // A broker creates the directory before its first segment.
       if (!path.hasLog) return []
       known.add(keyOf(path))
-      return folderSource(path, { findCluster: () => source.choosingCluster(path) })
+      return partitionDirSource(path, { findCluster: () => source.choosingCluster(path) })
     })
 
   return {
     added: () => {
       if (performance.now() < listedAtMs + LISTING_MS) return []
       listedAtMs = performance.now()
-      return roots.flatMap(addedIn)
+      return logDirs.flatMap(addedIn)
     },
     wait: (ms) => sleep(ms),
   }

@@ -12,7 +12,7 @@ import { logFileName, LogSegment, type SegmentContext } from '../../storage/inde
  * The approximate size of the first range. Reading less would save less time than another attempt
  * costs.
  */
-const FIRST_BYTES = 256 * 1024
+const FIRST_RANGE_BYTES = 256 * 1024
 /** The factor by which the distance from the end grows with each attempt. */
 const GROWTH = 8n
 
@@ -68,7 +68,7 @@ function offsetsInFirstBytes(log: ListedLog, offset: bigint): bigint {
   const index = segmentIndexOf(log, offset)
   const [base = 0n, end = log.logEndOffset] = log.bases.slice(index, index + 2)
   const size = fs.stat(join(dir, logFileName(base)))?.size ?? 0
-  return ((end - base) * BigInt(FIRST_BYTES)) / BigInt(size + 1)
+  return ((end - base) * BigInt(FIRST_RANGE_BYTES)) / BigInt(size + 1)
 }
 
 /** The offset of the last index entry at or below `offset`, or else the base offset. */

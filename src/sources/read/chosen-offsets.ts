@@ -1,6 +1,11 @@
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import { indexFrom, offsetAt, type OffsetList, runOf } from '../../base/collections/offset-list.ts'
+import {
+  indexFrom,
+  offsetAt,
+  type OffsetList,
+  runAtIndex,
+} from '../../base/collections/offset-list.ts'
 
 /**
  * A sorted set of offsets, to which a pass over a partition restricts its records.
@@ -50,7 +55,7 @@ export class ChosenOffsets {
     const { list } = this
     this.#index = index
     if (index >= this.#runEnd) {
-      const run = runOf(list, index)
+      const run = runAtIndex(list, index)
       this.#base = Number(list.bases[run])
       this.#runEnd = list.starts[run + 1] ?? list.to
     }

@@ -3,11 +3,11 @@
  * count pieces, which are byte ranges of a partition (sources/read/pieces/pieces.ts).
  */
 import { consume, type ConsumeOptions } from './consume.ts'
-import { isDamage } from './damage.ts'
+import { isBatchDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
 import type { OutputJob, PieceOutput } from './pieces/cut.ts'
-import type { RecordSource, SourceSelection } from './record-source.ts'
-import { countOf } from './selected-records.ts'
+import type { PartitionSource, SourceSelection } from './record-source.ts'
+import { selectedCountOf } from './selected-records.ts'
 import { omissionOf } from '../omission.ts'
 
 const COUNT_JOB: OutputJob = { kind: 'count' }
@@ -17,8 +17,8 @@ const COUNT_JOB: OutputJob = { kind: 'count' }
  * its header, after its checksum was checked. Damage ends only the count of its own partition, and
  * is reported to `onOmission`.
  */
-export async function countRecords(
-  sources: readonly RecordSource[],
+export async function countSelectedRecords(
+  sources: readonly PartitionSource[],
   options: Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> & {
     readonly selection: SourceSelection
     /** The maximum number of records to count in one partition. */
@@ -42,14 +42,15 @@ export async function countRecords(
     try {
       await consume(pass, source, {
         ...options,
-        take: (selected) => (count += selected.count ?? countOf(selected.records())) < maxRecords,
+        take: (selected) =>
+          (count += selected.count ?? selectedCountOf(selected.records())) < maxRecords,
         takePiece: ({ records }) => (count += records) < maxRecords,
         takeWindow:
           selection.filter &&
           ((window) => (count += window.count(maxRecords - count)) < maxRecords),
       })
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isBatchDamage(error)) throw error
       await onOmission(omissionOf(error))
     } finally {
       pass.close()

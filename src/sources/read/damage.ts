@@ -14,7 +14,7 @@ import type { Batch } from '../../records/batch.ts'
  * Whether an error from reading a batch's records means that the batch is damaged, and not that the
  * machine has failed.
  */
-export function isDamage(error: unknown): error is KafkatsError {
+export function isBatchDamage(error: unknown): error is KafkatsError {
   if (isMachineFailure(error)) return false
   return (
     error instanceof CorruptBatchError ||
@@ -33,7 +33,7 @@ export function knownBaseOffset(batch: Batch): bigint {
   try {
     return batch.baseOffset
   } catch (error) {
-    if (!isDamage(error)) throw error
+    if (!isBatchDamage(error)) throw error
     return batch.lastOffset
   }
 }

@@ -8,7 +8,7 @@
 import type { LogRecord } from '../../records/record.ts'
 import type { HintFor } from './hinted-source.ts'
 import type { OffsetList } from '../../base/collections/offset-list.ts'
-import type { RecordSource, SourceSelection, SourcesWrapper } from './record-source.ts'
+import type { PartitionSource, SourceSelection, SourcesWrapper } from './record-source.ts'
 import type { RecordView } from './record-view.ts'
 
 /** The decoders of one command. */
@@ -51,14 +51,14 @@ export interface DecodedKeys {
    * Wraps a source so that only its keys are decoded. Reading throws for a key that names a schema
    * and cannot be decoded.
    */
-  readonly decoded: (source: RecordSource) => RecordSource
+  readonly decoded: (source: PartitionSource) => PartitionSource
   /** Returns the bytes by which the decoded key of a record is compared. */
   readonly identityOf: (view: RecordView) => Buffer
 }
 
 /** The result of the first pass of `--latest-per-key` over a stored partition. */
 export interface PartitionTable {
-  readonly source: RecordSource
+  readonly source: PartitionSource
   /** The selection of the first pass. */
   readonly selection: SourceSelection
   readonly signal: AbortSignal | undefined
@@ -81,5 +81,5 @@ export interface DecodingMessage {
    * The facts that the decoders have learned from records so far. The map only grows, so its size
    * shows whether a record has added one.
    */
-  readonly findings: Map<string, unknown>
+  readonly cache: Map<string, unknown>
 }

@@ -13,7 +13,7 @@ import type { RecordTable } from '../../records/record-table.ts'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { ConditionTest } from './where/condition.ts'
 import type { ConditionFindings } from './where/condition-findings.ts'
-import type { Condition } from './where/condition-syntax.ts'
+import type { WhereCondition } from './where/condition-syntax.ts'
 import { keyFormHint } from './key-form.ts'
 import type { FieldType } from './field-type.ts'
 import { literalsOf } from './pattern.ts'
@@ -22,17 +22,17 @@ import { literalsOf } from './pattern.ts'
  * A key, header name or header value to match: exact bytes, or a string in lower case that matches
  * in any letter case.
  */
-export type Wanted = Uint8Array | string
+export type WantedBytes = Uint8Array | string
 
-export function wantedText(text: string, ignoreCase: boolean | undefined): Wanted {
+export function wantedText(text: string, ignoreCase: boolean | undefined): WantedBytes {
   return ignoreCase === true ? text.toLowerCase() : Buffer.from(text)
 }
 
 /** A header that a record must have. */
 export interface WantedHeader {
-  readonly name: Wanted
+  readonly name: WantedBytes
   /** The value that the header must have. Undefined matches any value, including null. */
-  readonly value: Wanted | undefined
+  readonly value: WantedBytes | undefined
 }
 
 /**
@@ -41,7 +41,7 @@ export interface WantedHeader {
  */
 export interface FilterOptions {
   /** The keys, of which the record must have one. */
-  readonly keys?: readonly Wanted[] | undefined
+  readonly keys?: readonly WantedBytes[] | undefined
   readonly keyPattern?: RegExp | undefined
   readonly valuePattern?: RegExp | undefined
   readonly headers: readonly WantedHeader[]
@@ -50,7 +50,7 @@ export interface FilterOptions {
   /** Whether the value must be null. */
   readonly tombstones: boolean
   /** The conditions of `--where`, which the value must meet as JSON. */
-  readonly conditions: readonly Condition[]
+  readonly conditions: readonly WhereCondition[]
 }
 
 export const NO_FILTER: FilterOptions = {
@@ -68,7 +68,7 @@ const ANY_VALUE = { valuePattern: undefined, conditions: [] }
  */
 export interface FilterMessage extends FilterOptions {
   readonly known: Uint8Array | undefined
-  readonly outcome: Outcome
+  readonly outcome: FilterOutcome
 }
 
 /** A record of an internal topic as `read` prints it. A key or a pattern may match any of these forms, or the stored bytes. */
@@ -92,7 +92,7 @@ export interface FilteredPartition {
  * The state that the filters of all partitions of one search share, from which the final hint is
  * made.
  */
-interface Outcome {
+interface FilterOutcome {
   hasSelected: boolean
   /**
    * The note to print if the search selects nothing. It names a decoder that the records seem to
@@ -120,7 +120,7 @@ const MAX_LITERALS = 8
  */
 export class RecordFilter {
   readonly options: FilterOptions
-  readonly outcome: Outcome
+  readonly outcome: FilterOutcome
   readonly #test: ConditionTest | undefined
   readonly #partition: FilteredPartition | undefined
   /** The part of the options that can be tested on the stored bytes. */
@@ -139,7 +139,7 @@ export class RecordFilter {
     options: FilterOptions,
     test?: ConditionTest,
     partition?: FilteredPartition,
-    outcome: Outcome = { hasSelected: false },
+    outcome: FilterOutcome = { hasSelected: false },
   ) {
     this.outcome = outcome
     const { conditions } = (this.options = options)
@@ -158,7 +158,7 @@ export class RecordFilter {
   }
 
   /** Rebuilds a filter in a worker thread. */
-  static of({ known, outcome, ...options }: FilterMessage): RecordFilter {
+  static fromMessage({ known, outcome, ...options }: FilterMessage): RecordFilter {
     return new RecordFilter(
       options,
       new ConditionTest(options.conditions, known),
@@ -308,7 +308,7 @@ export class RecordFilter {
     if (this.#test === undefined || this.#test.isPlainMatch) return this.#select()
     const json = table.value(row)
     const place = { offset: BigInt(table.offset(row)), partition: this.#partition?.name }
-    return json !== null && this.#test.holds(json, place, valueType) && this.#select()
+    return json !== null && this.#test.evaluate(json, place, valueType) && this.#select()
   }
 
   /** Whether a record is selected, provided that its batch is. */
@@ -327,7 +327,7 @@ export class RecordFilter {
     if (this.#test === undefined) return this.#select()
     const json = printed?.json ?? record.value
     const place = { offset: record.offset, partition: this.#partition?.name }
-    return json !== null && this.#test.holds(json, place, valueType) && this.#select()
+    return json !== null && this.#test.evaluate(json, place, valueType) && this.#select()
   }
 
   /**
@@ -354,7 +354,7 @@ export class RecordFilter {
    */
   #takesKey(key: Buffer | null, inner = key): boolean {
     const { keys, keyPattern } = this.options
-    const isKey = (wanted: Wanted): boolean =>
+    const isKey = (wanted: WantedBytes): boolean =>
       isWanted(inner, wanted) || (inner !== key && isWanted(key, wanted))
     return keys?.some(isKey) !== false && matches(inner, keyPattern)
   }
@@ -374,13 +374,13 @@ function selectsAll(options: FilterOptions): boolean {
   )
 }
 
-export function isWanted(bytes: Buffer | null, wanted: Wanted): boolean {
+export function isWanted(bytes: Buffer | null, wanted: WantedBytes): boolean {
   if (bytes === null) return false
   if (typeof wanted !== 'string') return bytes.equals(wanted)
   return bytes.toString().toLowerCase() === wanted && isUtf8(bytes)
 }
 
-function isWantedAt(bytes: Buffer, start: number, length: number, wanted: Wanted): boolean {
+function isWantedAt(bytes: Buffer, start: number, length: number, wanted: WantedBytes): boolean {
   if (typeof wanted === 'string')
     return length >= 0 && isWanted(bytes.subarray(start, start + length), wanted)
   if (length !== wanted.length) return false
@@ -389,7 +389,7 @@ function isWantedAt(bytes: Buffer, start: number, length: number, wanted: Wanted
   return true
 }
 
-function rowHasKey(table: RecordTable, row: number, keys: readonly Wanted[]): boolean {
+function rowHasKey(table: RecordTable, row: number, keys: readonly WantedBytes[]): boolean {
   return keys.some((key) => isWantedAt(table.bytes, table.keyStart(row), table.keyLength(row), key))
 }
 

@@ -1,6 +1,6 @@
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { FilteredPartition, FilterOptions } from './filter.ts'
-import { derivedSource, type RecordSource } from './record-source.ts'
+import { derivedSource, type PartitionSource } from './record-source.ts'
 
 /**
  * How the records of a topic are decoded for a filter, if it is one of Kafka's internal topics.
@@ -19,7 +19,7 @@ export interface InternalForm {
  * Wraps a source so that the filter of each selection is bound to this partition. The filter then
  * names the partition in its messages, and sees the records of an internal topic decoded.
  */
-export function filteredSource(source: RecordSource, form: InternalForm): RecordSource {
+export function filteredSource(source: PartitionSource, form: InternalForm): PartitionSource {
   return derivedSource(source, {
     open: async ({ filter, ...selection }) => {
       const own = filter?.inPartition(await partitionOf(source.name, filter.options, form))

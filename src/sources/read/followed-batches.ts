@@ -18,7 +18,7 @@ import type { SelectedBatch } from './record-pass.ts'
 import { knownBaseOffset } from './damage.ts'
 
 /** The minimum number of batches that are remembered. Up to twice as many are kept. */
-const REMEMBERED = 1000
+const REMEMBERED_BATCHES = 1000
 
 /** The place and the header of a batch at the time when it was delivered. */
 interface SeenBatch {
@@ -60,8 +60,8 @@ export class FollowedBatches {
     const epoch = batch.partitionLeaderEpoch
     if (epoch > this.lastEpoch) this.#epochs.push({ epoch, startOffset: this.nextOffset })
     this.nextOffset = lastOffset + 1n
-    if (this.#seen.length <= 2 * REMEMBERED) return
-    this.#seen.splice(0, REMEMBERED)
+    if (this.#seen.length <= 2 * REMEMBERED_BATCHES) return
+    this.#seen.splice(0, REMEMBERED_BATCHES)
     this.forgottenEnd = this.#seen[0]?.baseOffset ?? 0n
   }
 
@@ -77,7 +77,7 @@ export class FollowedBatches {
   }
 
   /** Whether the last delivered batch has not been truncated away in a partition. */
-  isLastIn(partition: ListedPartition): boolean {
+  isLastKeptIn(partition: ListedPartition): boolean {
     const last = this.#seen.at(-1)
     return last === undefined || isKept(last, partition)
   }
@@ -89,7 +89,9 @@ export class FollowedBatches {
    * none of the batches.
    */
   continuationIn(partition: ListedPartition, isNew: boolean): bigint {
-    const kept = this.#seen.findLast((batch) => (isNew ? isThere : isKept)(batch, partition))
+    const kept = this.#seen.findLast((batch) =>
+      (isNew ? isAtSamePosition : isKept)(batch, partition),
+    )
     if (kept === undefined) return isNew ? 0n : (this.#seen[0]?.baseOffset ?? this.nextOffset)
     return kept === this.#seen.at(-1) ? this.nextOffset : kept.lastOffset + 1n
   }
@@ -158,7 +160,7 @@ function areUnrelated(a: Batch, b: Batch): boolean {
  * batch of an earlier segment, but only a truncation replaces it.
  */
 function isKept(batch: SeenBatch, partition: ListedPartition): boolean {
-  if (isThere(batch, partition)) return true
+  if (isAtSamePosition(batch, partition)) return true
   const isEarlier = batch.segment < (partition.fs.logNames.at(-1) ?? '')
   return isEarlier && ifIntact(() => isReplaced(batch, partition)) !== true
 }
@@ -188,7 +190,10 @@ function isReplaced(
 }
 
 /** Whether a delivered batch still has the same header at the same position of the same file. */
-function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPartition): boolean {
+function isAtSamePosition(
+  { segment, position, header }: SeenBatch,
+  { fs, dir }: ListedPartition,
+): boolean {
   if (!fs.logNames.includes(segment)) return false
   const file = ifIntact(() => fs.current.open(join(dir, segment), 'read'))
   if (file === undefined) return false

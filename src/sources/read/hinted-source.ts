@@ -5,11 +5,11 @@
  * sources/read/pieces/pieces.ts) itself, and not take it from a worker.
  */
 import { DecompressedTooLargeError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { isDamage } from './damage.ts'
+import { isBatchDamage } from './damage.ts'
 import type { FilterOptions } from './filter.ts'
-import type { RecordSource, SourceSelection } from './record-source.ts'
+import type { PartitionSource, SourceSelection } from './record-source.ts'
 import { watchedSource } from './watched-source.ts'
 
 /**
@@ -18,27 +18,27 @@ import { watchedSource } from './watched-source.ts'
  */
 export type HintFor = (record: LogRecord, filter: FilterOptions) => string | undefined
 
-export const SAMPLE_RECORDS = 10
+export const HINT_SAMPLE_RECORDS = 10
 
 /**
  * Wraps a source so that its first records give the filter its hint, which is printed if the search
  * finds nothing.
  */
 export function hintedSource(
-  source: RecordSource,
+  source: PartitionSource,
   selection: SourceSelection,
   hintFor: HintFor,
-): RecordSource {
+): PartitionSource {
   const { filter, maxDecompressedBytes } = selection
-  if (filter === undefined || isKafkasOwn(source.topic)) return source
+  if (filter === undefined || isKafkaInternalTopic(source.topic)) return source
   const { outcome, options } = filter
-  let left = SAMPLE_RECORDS
+  let left = HINT_SAMPLE_RECORDS
   return watchedSource(source, (event) => {
     if (left === 0 || outcome.hasSelected || outcome.hint !== undefined) return
     if (event.kind === 'cut') {
       // A `cut` event begins a piece. The sample ends with its first piece, so that it does not
       // depend on which thread reads the next one.
-      if (left < SAMPLE_RECORDS) left = 0
+      if (left < HINT_SAMPLE_RECORDS) left = 0
       else {
         const { skip } = event
         event.skip = (range) => !range.hasBatches && skip(range)
@@ -53,7 +53,7 @@ export function hintedSource(
       }
     } catch (error) {
       // The search itself reports a batch that it cannot read.
-      if (!isDamage(error) && !(error instanceof DecompressedTooLargeError)) throw error
+      if (!isBatchDamage(error) && !(error instanceof DecompressedTooLargeError)) throw error
     }
   })
 }

@@ -9,7 +9,7 @@ import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { NamedLog } from '../locate/source.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import type { RecordSource } from './record-source.ts'
+import type { PartitionSource } from './record-source.ts'
 
 const SAMPLED_RECORDS = 10
 const SAMPLED_BATCHES = 100
@@ -46,15 +46,15 @@ export function findDecoders({
  * Returns a note that suggests a decoder, if one fits the first non-empty log whose directory is
  * not named like a partition. The list is empty otherwise.
  */
-export function decoderNotes(sources: readonly RecordSource[]): string[] {
-  for (const { folder } of sources) {
-    if (folder === undefined || folder.partition >= 0) continue
-    const decoders = findDecoders({ partition: folder, segment: undefined })
+export function decoderNotes(sources: readonly PartitionSource[]): string[] {
+  for (const { partitionDir } of sources) {
+    if (partitionDir === undefined || partitionDir.partition >= 0) continue
+    const decoders = findDecoders({ partition: partitionDir, segment: undefined })
     if (decoders === undefined) continue
     if (decoders.length === 0) break
     const flags = decoders.map((each) => `--decoder ${each}`).join(' or ')
     return [
-      `${folder.shown} seems to hold an internal topic of Kafka; ${flags} decodes its records`,
+      `${partitionDir.displayPath} seems to hold an internal topic of Kafka; ${flags} decodes its records`,
     ]
   }
   return []

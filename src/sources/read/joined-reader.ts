@@ -8,9 +8,9 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { JoinedLog, SegmentFile } from '../locate/joined-log.ts'
 import { LivePartition, onListing } from '../locate/live-partition.ts'
 import { storedStartOf } from '../locate/log-start.ts'
-import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import { type PartitionPath, logDirStateOf } from '../locate/resolve-path.ts'
 import type { SourceSelection } from './record-pass.ts'
-import { outOfRangeError, RecordReader } from './record-reader.ts'
+import { outOfRangeError, ListingReader } from './record-reader.ts'
 import type { TransactionLookahead } from './transaction-lookahead.ts'
 import type { TransactionView } from './transaction-view.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -44,7 +44,7 @@ export class JoinedReader {
    * undefined if that offset is in a later file. Throws OffsetOutOfRangeError for an offset outside
    * the log.
    */
-  startIn(file: SegmentFile, own: RecordReader, offset: bigint): bigint | undefined {
+  startIn(file: SegmentFile, own: ListingReader, offset: bigint): bigint | undefined {
     const { log } = this
     const span = log.spanOf(file)
     if (span === undefined) return own.logStartOffset
@@ -52,7 +52,7 @@ export class JoinedReader {
     const isAfterEnd = isLast && offset > own.logEndOffset && !own.mayBeInDamagedEnd(offset)
     if (offset < this.#logStartOffset || isAfterEnd) {
       const logEndOffset = highest(own.logEndOffset, log.placed.at(-1)?.to)
-      throw outOfRangeError(log.shown, offset, {
+      throw outOfRangeError(log.displayPath, offset, {
         logStartOffset: this.#logStartOffset,
         logEndOffset,
       })
@@ -68,7 +68,7 @@ export class JoinedReader {
     const { dir, origin, isChosen } = this.log.whole
     // A segment in a log directory uses its own directory, because that has a high watermark, which
     // the renamed files beside it lack.
-    if (own.dir !== dir) return own.root === undefined
+    if (own.dir !== dir) return own.logDir === undefined
     // A pass that follows has to see what is appended. A pass for the last records or for remote
     // segments begins at a producer snapshot instead of scanning the whole log.
     const isRemote = origin.isOverNetwork || origin.remotePart !== undefined
@@ -85,13 +85,13 @@ export class JoinedReader {
     return (this.#lookahead ??= this.#onWhole(selection, (it) => it.lookAhead()))
   }
 
-  #onWhole<T>({ corrects }: SourceSelection, work: (reader: RecordReader) => T): T {
+  #onWhole<T>({ corrects }: SourceSelection, work: (reader: ListingReader) => T): T {
     return onListing(this.log.whole, (listed) => {
-      const root = rootStateOf(listed)
-      const reader = new RecordReader(listed, {
+      const checkpoints = logDirStateOf(listed)
+      const reader = new ListingReader(listed, {
         corrects,
-        logStartOffset: storedStartOf(listed, root),
-        highWatermark: root?.highWatermark,
+        logStartOffset: storedStartOf(listed, checkpoints),
+        highWatermark: checkpoints?.highWatermark,
       })
       return work(reader)
     })
@@ -109,6 +109,6 @@ export class JoinedReader {
       return from > last ? [] : from === last ? `offset ${from}` : `offsets ${from} to ${last}`
     })
     if (gaps.length === 0) return undefined
-    return `the named files of ${this.log.shown} have a gap at ${namesText(gaps)}`
+    return `the named files of ${this.log.displayPath} have a gap at ${namesText(gaps)}`
   }
 }

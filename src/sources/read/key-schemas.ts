@@ -4,9 +4,9 @@
  * change, the same primary key therefore has other bytes, and may be in another partition, so
  * comparing the stored bytes would give it two rows.
  */
-import { isAt } from '../../base/bytes/is-at.ts'
+import { hasBytesAt } from '../../base/bytes/is-at.ts'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
 
 /**
  * The length of a key's prefix, by the key's first byte: 0 for Confluent's schema id, 1 for its
@@ -17,9 +17,10 @@ const OPEN_OBJECT = 0x7b
 /** Matches the prefix of a key in the JSON envelope of Kafka Connect, up to its payload. */
 const ENVELOPE = /^\{\s*"schema"\s*:[^]*?"payload"\s*:/
 const SCHEMA_FIRST = Buffer.from('{"schema"')
-const READS_SCHEMAS = /(?:^|:)(?:avro|protobuf|json-schema|schema|connect|debezium)$/i
+const SCHEMA_DECODERS = /(?:^|:)(?:avro|protobuf|json-schema|schema|connect|debezium)$/i
 /** Matches the decoders whose keys are known to have no schema prefix. */
-const READS_OTHERS = /(?:^|:)(?:int|long|double|uuid|hex|checkpoints|offset-syncs|heartbeats)$/i
+const SCHEMALESS_DECODERS =
+  /(?:^|:)(?:int|long|double|uuid|hex|checkpoints|offset-syncs|heartbeats)$/i
 /**
  * The maximum number of different prefixes. Keys with more are binary data that only looks like
  * schema ids.
@@ -31,7 +32,7 @@ const LONG_BYTES = 8
  * Whether the decoder of that name reads the schema prefix, and leaves it out of the decoded key.
  */
 export function readsSchemas(decoder = ''): boolean {
-  return READS_SCHEMAS.test(decoder)
+  return SCHEMA_DECODERS.test(decoder)
 }
 
 /** Collects the schema prefixes of one topic's stored keys, and says whether there are several. */
@@ -40,12 +41,12 @@ export class KeySchemas {
    * The keys that have changed this object's state. Showing only these to another instance, such as
    * one in another thread, has the same effect as showing it all keys.
    */
-  readonly telling: Uint8Array[] = []
+  readonly significantKeys: Uint8Array[] = []
   /**
    * Whether the key decoder says that the keys have schemas. Otherwise they count as having schemas
    * only if all of them seem to.
    */
-  readonly #isKnown: boolean
+  readonly #expectsSchemas: boolean
   readonly #prefixes: Buffer[] = []
   /** Whether further keys cannot change the answer. */
   #isDone: boolean
@@ -55,8 +56,8 @@ export class KeySchemas {
   #areAllVarints = true
 
   constructor(topic: string, keyDecoder = '') {
-    this.#isKnown = readsSchemas(keyDecoder)
-    this.#isDone = isKafkasOwn(topic) || READS_OTHERS.test(keyDecoder)
+    this.#expectsSchemas = readsSchemas(keyDecoder)
+    this.#isDone = isKafkaInternalTopic(topic) || SCHEMALESS_DECODERS.test(keyDecoder)
   }
 
   /**
@@ -68,7 +69,7 @@ export class KeySchemas {
     const before = this.#changeCount
     this.#see(bytes, start, length)
     if (this.#changeCount !== before)
-      this.telling.push(lastingCopy(bytes.subarray(start, start + length)))
+      this.significantKeys.push(lastingCopy(bytes.subarray(start, start + length)))
   }
 
   get #changeCount(): number {
@@ -81,15 +82,19 @@ export class KeySchemas {
     if (length !== LONG_BYTES) this.#areAllLongs = false
     else this.#areAllVarints &&= (bytes.readInt32BE(start + 4) & 0x808080) === 0x808000
     for (const prefix of this.#prefixes)
-      if (prefix.length <= length && isAt(bytes, start, prefix)) return
+      if (prefix.length <= length && hasBytesAt(bytes, start, prefix)) return
     // Searching each plain JSON key for Connect's schema envelope would take longer than the rest
     // of the read.
-    if (this.#hasBareKeys && bytes[start] === OPEN_OBJECT && !isAt(bytes, start, SCHEMA_FIRST))
+    if (
+      this.#hasBareKeys &&
+      bytes[start] === OPEN_OBJECT &&
+      !hasBytesAt(bytes, start, SCHEMA_FIRST)
+    )
       return
     const prefix = this.#findPrefix(bytes.subarray(start, start + length))
     if (prefix !== undefined && this.#prefixes.length < MAX_SCHEMAS)
       this.#prefixes.unshift(Buffer.from(prefix))
-    else if (this.#isKnown) {
+    else if (this.#expectsSchemas) {
       this.#hasBareKeys = true
       this.#isDone = this.areSeveral
     } else {
@@ -100,7 +105,7 @@ export class KeySchemas {
 
   /** Whether the keys so far have several schemas, or some have one and others none. */
   get areSeveral(): boolean {
-    if (this.#isKnown) return this.#prefixes.length + Number(this.#hasBareKeys) > 1
+    if (this.#expectsSchemas) return this.#prefixes.length + Number(this.#hasBareKeys) > 1
     // Plain `long` keys are no schemas, although a large one begins like an id. An id followed by
     // an Avro number of three bytes has eight bytes too, and is told apart by its varint.
     const areNumbers = this.#areAllLongs && !this.#areAllVarints
@@ -116,7 +121,7 @@ export class KeySchemas {
    */
   readonly schemaBytesOf = (bytes: Buffer, start: number, length: number): number => {
     for (const prefix of this.#prefixes)
-      if (prefix.length <= length && isAt(bytes, start, prefix)) return prefix.length
+      if (prefix.length <= length && hasBytesAt(bytes, start, prefix)) return prefix.length
     return 0
   }
 
@@ -141,6 +146,6 @@ export class KeySchemas {
     // length is followed by text.
     const isLikely =
       isJson || (key[0] !== 1 && key[1] === 0 && (key[0] !== 0 || key.readInt32BE(1) !== 0))
-    return this.#isKnown || isLikely ? key.subarray(0, size) : undefined
+    return this.#expectsSchemas || isLikely ? key.subarray(0, size) : undefined
   }
 }

@@ -5,9 +5,9 @@
  * sources/read/last-records.ts handles `--last` when every record counts.
  */
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
-import { isDamage } from './damage.ts'
-import type { SourcePass } from './record-pass.ts'
-import type { RecordSource, SourceSelection } from './record-source.ts'
+import { isBatchDamage } from './damage.ts'
+import type { PartitionPass } from './record-pass.ts'
+import type { PartitionSource, SourceSelection } from './record-source.ts'
 
 /** The result of the first pass. */
 export interface LastRecords {
@@ -21,7 +21,7 @@ export interface LastRecords {
 }
 
 /** The offsets of the last selected records in a range. */
-interface Found {
+interface FoundOffsets {
   readonly offsets: readonly bigint[]
   /** The offset of an open transaction at which the search has stopped. */
   readonly stopsAt?: bigint | undefined
@@ -38,10 +38,10 @@ const UNKNOWN_OFFSET = -1n
  * time range. Commands use this in place of `source.open`, and it throws the same errors.
  */
 export async function openSelected(
-  source: RecordSource,
+  source: PartitionSource,
   selection: SourceSelection,
-): Promise<SourcePass> {
-  if (selection.last === undefined || isWhole(selection) || source.selectsLast === true) {
+): Promise<PartitionPass> {
+  if (selection.last === undefined || isUnfiltered(selection) || source.selectsLast === true) {
     return source.open(selection)
   }
   const { count, start } = await findLast(source, selection)
@@ -54,24 +54,25 @@ export async function openSelected(
  * Whether the selection has no filter and no time range, so that a source can count the last
  * records by itself.
  */
-function isWhole({ filter, startTimestamp, endTimestamp }: SourceSelection): boolean {
+function isUnfiltered({ filter, startTimestamp, endTimestamp }: SourceSelection): boolean {
   return (filter ?? startTimestamp ?? endTimestamp) === undefined
 }
 
 /** Makes the first pass, and returns where the last `selection.last` selected records begin. */
 export async function findLast(
-  source: RecordSource,
+  source: PartitionSource,
   selection: SourceSelection,
 ): Promise<LastRecords> {
   const { last = 0, startAt = 'earliest', startTimestamp } = selection
   if (last === 0) return beginningWith({ offsets: [] })
-  const isBackward = !isWhole(selection) && startAt === 'earliest' && startTimestamp === undefined
+  const isBackward =
+    !isUnfiltered(selection) && startAt === 'earliest' && startTimestamp === undefined
   const found = isBackward ? await searchBackward(source, selection, last) : undefined
   if (found !== undefined) return beginningWith(found)
   const { offsets, hasDamage, stopsAt } = await search(source, selection, last)
   if (!hasDamage || (offsets.length === last && offsets[0] !== UNKNOWN_OFFSET))
     return beginningWith({ offsets, stopsAt })
-  const start = { startAt: selection.startAt, last: isWhole(selection) ? last : undefined }
+  const start = { startAt: selection.startAt, last: isUnfiltered(selection) ? last : undefined }
   return { count: offsets.length, start }
 }
 
@@ -79,7 +80,7 @@ export async function findLast(
  * Returns the result for the offsets that were found. If there are none, the read begins at the
  * open transaction, if any, so that it reports that.
  */
-function beginningWith({ offsets, stopsAt }: Found): LastRecords {
+function beginningWith({ offsets, stopsAt }: FoundOffsets): LastRecords {
   const startAt = offsets[0] ?? stopsAt ?? 'latest'
   return { count: offsets.length, start: { startAt, last: undefined } }
 }
@@ -88,7 +89,7 @@ function beginningWith({ offsets, stopsAt }: Found): LastRecords {
  * Joins the results of two adjacent ranges. If the earlier one stops at an open transaction, a read
  * never reaches the later one.
  */
-function joined(earlier: Found, later: Found, last: number): Found {
+function joinRanges(earlier: FoundOffsets, later: FoundOffsets, last: number): FoundOffsets {
   if (earlier.stopsAt !== undefined) return earlier
   return { ...later, offsets: earlier.offsets.concat(later.offsets).slice(-last) }
 }
@@ -99,17 +100,17 @@ function joined(earlier: Found, later: Found, last: number): Found {
  * ranges fit together.
  */
 async function searchBackward(
-  source: RecordSource,
+  source: PartitionSource,
   selection: SourceSelection,
   last: number,
-): Promise<Found | undefined> {
-  let found: Found = { offsets: [] }
+): Promise<FoundOffsets | undefined> {
+  let found: FoundOffsets = { offsets: [] }
   let { endOffset } = selection
   try {
     for (const startAt of source.backwardStarts?.(selection) ?? []) {
       const range = await search(source, { ...selection, startAt, endOffset }, last)
       if (range.hasDamage) return undefined
-      found = joined(range, found, last)
+      found = joinRanges(range, found, last)
       if (found.offsets.length === last) return found
       endOffset = startAt
     }
@@ -119,7 +120,7 @@ async function searchBackward(
   }
   if (endOffset === selection.endOffset) return undefined
   const rest = await search(source, { ...selection, endOffset }, last)
-  return rest.hasDamage ? undefined : joined(rest, found, last)
+  return rest.hasDamage ? undefined : joinRanges(rest, found, last)
 }
 
 /**
@@ -127,11 +128,11 @@ async function searchBackward(
  * lowest offset that it can have.
  */
 async function search(
-  source: RecordSource,
+  source: PartitionSource,
   selection: SourceSelection,
   last: number,
-): Promise<Found & { readonly hasDamage: boolean }> {
-  const own = isWhole(selection) ? last : undefined
+): Promise<FoundOffsets & { readonly hasDamage: boolean }> {
+  const own = isUnfiltered(selection) ? last : undefined
   const pass = await source.open({ ...selection, last: own, follow: false, output: undefined })
   const offsets: bigint[] = []
   let hasDamage = false
@@ -149,7 +150,7 @@ async function search(
         for (const { offset } of event.records()) offsets.push(lowest ?? offset)
       } catch (error) {
         // The real read finds this damage too, and reports it, if it is in its range.
-        if (!isDamage(error)) throw error
+        if (!isBatchDamage(error)) throw error
       }
       if (offsets.length > 2 * last) offsets.splice(0, offsets.length - last)
     }

@@ -9,12 +9,12 @@ import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { PartitionWalk } from '../scan/partition-walk.ts'
 import { backwardStarts, type ListedLog } from './backward-starts.ts'
-import { isDamage } from './damage.ts'
-import type { Selection } from './record-pass.ts'
+import { isBatchDamage } from './damage.ts'
+import type { PassSelection } from './record-pass.ts'
 
 /** The rules for which records are counted. */
 export interface CountedRecords {
-  readonly selection: Selection
+  readonly selection: PassSelection
   /** The offset from which records are not counted. */
   readonly endOffset: bigint
   /** Returns whether the records of a batch are not counted because of their transaction. */
@@ -142,7 +142,7 @@ function offsetsOf(batch: Batch): bigint[] {
   try {
     return batch.isValid() ? Array.from(batch.records(), ({ offset }) => offset) : []
   } catch (error) {
-    if (isDamage(error)) return []
+    if (isBatchDamage(error)) return []
     throw error
   }
 }

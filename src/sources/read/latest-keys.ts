@@ -8,8 +8,8 @@ import { KeySchemas } from './key-schemas.ts'
 import { type KeyHashes, LatestOffsets } from '../../base/collections/latest-offsets.ts'
 import { type OffsetList, offsetListOf } from '../../base/collections/offset-list.ts'
 import type { OutputJob } from './pieces/cut.ts'
-import type { SourcePass } from './record-pass.ts'
-import type { RecordSource } from './record-source.ts'
+import type { PartitionPass } from './record-pass.ts'
+import type { PartitionSource } from './record-source.ts'
 import type { NextView, RecordView } from './record-view.ts'
 import { viewsOf } from './selected-records.ts'
 
@@ -36,7 +36,7 @@ export interface LatestKeys {
    */
   readonly keyless: OffsetList
   /** See {@link KeySchemas.significantKeys}. */
-  readonly tellingKeys: readonly Uint8Array[]
+  readonly significantKeys: readonly Uint8Array[]
   /** The hashes of the keys; undefined unless the topic is one of the job's `comparedTopics`. */
   readonly hashes: KeyHashes | undefined
   /** The result for the same keys without their schema prefixes, if `schemaBytesOf` was given. */
@@ -59,8 +59,8 @@ export interface KeyComparison {
  * stopped it.
  */
 export async function readLatestKeys(
-  pass: SourcePass,
-  source: RecordSource,
+  pass: PartitionPass,
+  source: PartitionSource,
   { keepsTombstones, listsKeyless, keyDecoder, seed, comparedTopics }: LatestJob,
   {
     isWanted,
@@ -120,7 +120,7 @@ export async function readLatestKeys(
     ...finished(latest),
     keylessCount,
     keyless: offsetListOf(BigInt64Array.from(keyless, BigInt).sort()),
-    tellingKeys: keySchemas.telling,
+    significantKeys: keySchemas.significantKeys,
     bare: bare && finished(bare),
   }
 }

@@ -5,10 +5,10 @@
  * come next in the order, as parts of batches.
  */
 import { countWhile } from '../../base/collections/count-while.ts'
-import { isDamage } from './damage.ts'
+import { isBatchDamage } from './damage.ts'
 import { findLast } from './last-matches.ts'
-import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
-import type { RecordSource, SourceSelection } from './record-source.ts'
+import type { ReadEvent, SelectedBatch, PartitionPass } from './record-pass.ts'
+import type { PartitionSource, SourceSelection } from './record-source.ts'
 import { type NextView, type RecordView, RecordViews, viewsOfRecords } from './record-view.ts'
 import { viewsOf } from './selected-records.ts'
 
@@ -35,10 +35,10 @@ export type MergeOrder = 'time' | 'offset'
  * follows reads them from their start.
  */
 export function mergedSource(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   order: MergeOrder,
-  added: () => readonly RecordSource[] = () => [],
-): RecordSource {
+  added: () => readonly PartitionSource[] = () => [],
+): PartitionSource {
   const [first] = sources
   const readAheadBytes = Math.floor(READ_AHEAD_BYTES / sources.length)
   return {
@@ -56,9 +56,9 @@ export function mergedSource(
 }
 
 /** One partition of a merge, with its next record. */
-class Stream {
-  readonly source: RecordSource
-  readonly pass: SourcePass
+class PartitionStream {
+  readonly source: PartitionSource
+  readonly pass: PartitionPass
   /** The partition's position among the sources, which breaks ties. */
   readonly index: number
   #batch: SelectedBatch | undefined
@@ -71,7 +71,7 @@ class Stream {
    */
   tail: ReadEvent | undefined
 
-  constructor(source: RecordSource, pass: SourcePass, index: number) {
+  constructor(source: PartitionSource, pass: PartitionPass, index: number) {
     this.index = index
     this.source = source
     this.pass = pass
@@ -105,7 +105,7 @@ class Stream {
           (batch.count ?? 0) > MAX_TABLE_ROWS ? viewsOfRecords(batch, records()) : viewsOf(event)
         this.advance()
       } catch (error) {
-        if (!isDamage(error)) throw error
+        if (!isBatchDamage(error)) throw error
         // The damaged batch is passed on as it is, and throws when the consumer asks for its
         // records.
         return event
@@ -145,22 +145,22 @@ class Stream {
   }
 }
 
-class MergedPass implements SourcePass {
+class MergedPass implements PartitionPass {
   readonly #selection: SourceSelection
   readonly #keyOf: (record: RecordView) => number | bigint
-  readonly #added: () => readonly RecordSource[]
-  readonly #streams: Stream[] = []
+  readonly #added: () => readonly PartitionSource[]
+  readonly #streams: PartitionStream[] = []
   /**
    * The streams that have a head, sorted so that the last one is next in the merge. Each stream is
    * in exactly one of `#ordered`, `#unfilled` and `#idle`.
    */
-  readonly #ordered: Stream[] = []
+  readonly #ordered: PartitionStream[] = []
   /** The streams that have to be asked for their next record. */
-  #unfilled: Stream[] = []
+  #unfilled: PartitionStream[] = []
   /** The streams that had no further record when they were last asked. */
-  readonly #idle: Stream[] = []
+  readonly #idle: PartitionStream[] = []
   /** The partitions that have appeared during a followed read, and are not open yet. */
-  #unopened: readonly RecordSource[] = []
+  #unopened: readonly PartitionSource[] = []
   readonly #events: ReadEvent[] = []
   /**
    * With `last`, the number of records to skip at the beginning. Each partition delivers its own
@@ -168,14 +168,18 @@ class MergedPass implements SourcePass {
    */
   #surplus: number
 
-  constructor(selection: SourceSelection, order: MergeOrder, added: () => readonly RecordSource[]) {
+  constructor(
+    selection: SourceSelection,
+    order: MergeOrder,
+    added: () => readonly PartitionSource[],
+  ) {
     this.#selection = selection
     this.#keyOf = order === 'time' ? (record) => record.timestamp : (record) => record.offset
     this.#added = added
     this.#surplus = -(selection.last ?? 0)
   }
 
-  async open(sources: readonly RecordSource[], selection = this.#selection): Promise<this> {
+  async open(sources: readonly PartitionSource[], selection = this.#selection): Promise<this> {
     try {
       for (const source of sources) {
         let own = selection
@@ -184,7 +188,7 @@ class MergedPass implements SourcePass {
           this.#surplus += count
           own = { ...selection, ...start }
         }
-        const stream = new Stream(source, await source.open(own), this.#streams.length)
+        const stream = new PartitionStream(source, await source.open(own), this.#streams.length)
         this.#streams.push(stream)
         this.#unfilled.push(stream)
       }
@@ -209,7 +213,7 @@ class MergedPass implements SourcePass {
     // Partitions in files are filled one after the other, so that the order of their notes does not
     // depend on threads. Those of a cluster are filled concurrently.
     const isAtOnce =
-      this.#selection.follow === true || this.#unfilled[0]?.source.folder === undefined
+      this.#selection.follow === true || this.#unfilled[0]?.source.partitionDir === undefined
     if (this.#unfilled.length > 1 && isAtOnce) {
       const all = Promise.all(this.#unfilled.map(async (stream) => stream.fill()))
       return all.then((events) => this.#afterFill(events))
@@ -250,7 +254,7 @@ class MergedPass implements SourcePass {
     )
   }
 
-  #place(stream: Stream): void {
+  #place(stream: PartitionStream): void {
     const { head } = stream
     if (head === undefined) this.#idle.push(stream)
     else {
@@ -261,7 +265,7 @@ class MergedPass implements SourcePass {
     }
   }
 
-  #isBefore(record: RecordView, own: Stream, other: Stream | undefined): boolean {
+  #isBefore(record: RecordView, own: PartitionStream, other: PartitionStream | undefined): boolean {
     if (other?.head === undefined) return true
     const key = this.#keyOf(record)
     const limit = this.#keyOf(other.head)

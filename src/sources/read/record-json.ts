@@ -9,8 +9,8 @@ import {
   pieceEscaper,
 } from '../../base/text/text-pieces.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
-import type { ByteRange, RecordView } from './record-view.ts'
+import { parsePartitionDir, partitionDirName } from '../../storage/index.ts'
+import type { ByteView, RecordView } from './record-view.ts'
 
 /**
  * Writes records as lines of JSON, for `read --json` and `export`. formats/input/json reads them
@@ -61,9 +61,9 @@ export interface PartitionColumns {
  * formats/export/partition-name.ts has the reverse.
  */
 export function partitionColumnsOf(name: string): PartitionColumns {
-  const { topic, partition } = parsePartitionFolder(name) ?? {}
+  const { topic, partition } = parsePartitionDir(name) ?? {}
   const isExact =
-    topic !== undefined && partition !== undefined && partitionFolderName(topic, partition) === name
+    topic !== undefined && partition !== undefined && partitionDirName(topic, partition) === name
   return isExact ? { topic, partition } : { topic: name, partition: null }
 }
 
@@ -71,7 +71,7 @@ export function partitionColumnsOf(name: string): PartitionColumns {
  * Returns the beginning of a record's JSON object: the opening brace, and the fields that name its
  * partition, if any.
  */
-export function headOf(from: PartitionColumns | undefined): string {
+export function jsonLineStartOf(from: PartitionColumns | undefined): string {
   return from === undefined ? '{' : `${JSON.stringify(from).slice(0, -1)},`
 }
 
@@ -182,7 +182,7 @@ export function internalRecordJson({ key, value }: Extract<DecodedRecord, { kind
 
 function writeKeyOrValue(
   out: TextBuffer,
-  bytes: ByteRange,
+  bytes: ByteView,
   json: Buffer | 'text' | undefined,
   encoding: Encoding,
 ): void {
@@ -192,7 +192,7 @@ function writeKeyOrValue(
   else out.bytes(json)
 }
 
-function writeJsonBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): void {
+function writeJsonBytes(out: TextBuffer, range: ByteView, encoding: Encoding): void {
   const { source, start, end, length } = range
   if (length < 0) out.ascii('null')
   else if (length >= LARGE_BYTES) writeLargeJsonBytes(out, source.subarray(start, end), encoding)

@@ -17,35 +17,35 @@ import {
 } from '../../storage/index.ts'
 import { findProducersAt, type ProducersAt } from '../outcomes/side-files.ts'
 import type { OngoingTransaction } from '../outcomes/open-transactions.ts'
-import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
+import { type MisnamedSegments, findMisnamedSegments, withRightNames } from '../scan/false-names.ts'
 import {
   PartitionWalk,
   type PartitionWalkOptions,
   readOnlyContext,
 } from '../scan/partition-walk.ts'
 import { backwardStarts, type ListedLog } from './backward-starts.ts'
-import { CommittedRecords, type ReadPlace } from './committed-records.ts'
+import { CommittedRecords, type TransactionContext } from './committed-records.ts'
 import { type LookaheadOptions, TransactionLookahead } from './transaction-lookahead.ts'
 import type { Batch } from '../../records/batch.ts'
 import { IndexedAborts } from '../outcomes/indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
-import { RecordPass, type Selection } from './record-pass.ts'
+import { ListingPass, type PassSelection } from './record-pass.ts'
 import { TransactionView } from './transaction-view.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { PartitionListing } from '../scan/partition-listing.ts'
 import { searchTime } from '../scan/time-search.ts'
 import type { LogPlace } from '../locate/log-place.ts'
 
-const NO_NAMES: FalseNames = new Map()
+const NO_NAMES: MisnamedSegments = new Map()
 
 /** The end of the last intact batch: the offset after it, and the byte position after it. */
-export interface LogEnd {
+export interface ListingEnd {
   readonly offset: bigint
   /** The byte position, in the last segment that is read. */
   readonly position: number
 }
 
-export interface RecordReaderOptions {
+export interface ListingReaderOptions {
   /**
    * Returns the transactions of the whole log, if the readers of several of its files share them.
    * `lookahead` does that for the default isolation.
@@ -62,7 +62,7 @@ export interface RecordReaderOptions {
    * The log end of an earlier reader of the same files, so that both end there even if the log has
    * grown.
    */
-  readonly end?: LogEnd | undefined
+  readonly end?: ListingEnd | undefined
   /** The base offset of the one segment to read; undefined to read all segments. */
   readonly segment?: bigint | undefined
   /**
@@ -77,26 +77,26 @@ export interface RecordReaderOptions {
  * one segment is open at a time, damage is reported and can be skipped, and a writer's appends can
  * be followed.
  */
-export class RecordReader {
+export class ListingReader {
   readonly dir: string
   readonly logStartOffset: bigint
   readonly #log: LogPlace
   readonly #context: SegmentContext
-  readonly #options: RecordReaderOptions
+  readonly #options: ListingReaderOptions
   /** The base offsets of all segments, even if only one is read. */
   readonly #allBases: readonly bigint[]
   /** The base offset of the one segment to read; undefined to read all segments. */
   readonly #segment: bigint | undefined
-  #end: LogEnd | undefined
+  #end: ListingEnd | undefined
 
   /** Throws NotAPartitionError for a directory without segments. */
-  constructor(log: LogPlace, options: RecordReaderOptions = {}) {
+  constructor(log: LogPlace, options: ListingReaderOptions = {}) {
     const dir = (this.dir = log.dir)
     this.#log = { ...log, fs: PartitionListing.of(log.fs, dir) }
     this.#end = options.end
     this.#options = options
     const context = readOnlyContext(this.#log.fs, dir)
-    const names = options.corrects === true ? falseNames(context.fs, dir) : NO_NAMES
+    const names = options.corrects === true ? findMisnamedSegments(context.fs, dir) : NO_NAMES
     this.#context = { ...context, fs: withRightNames(context.fs, dir, names) }
     this.#segment =
       options.segment === undefined ? undefined : (names.get(options.segment) ?? options.segment)
@@ -143,7 +143,7 @@ export class RecordReader {
     return this.end.offset
   }
 
-  get end(): LogEnd {
+  get end(): ListingEnd {
     return (this.#end ??= this.#readEnd())
   }
 
@@ -151,7 +151,7 @@ export class RecordReader {
    * Finds the log end in the last segment. The highest offset of any batch counts, because a
    * falsely low one in the last batch would end reading before that batch.
    */
-  #readEnd(): LogEnd {
+  #readEnd(): ListingEnd {
     const last = this.#bases.at(-1) ?? 0n
     const end = { offset: highest(last, this.logStartOffset), position: 0 }
     endOfSegmentAt(this.#context, last, {
@@ -180,7 +180,7 @@ export class RecordReader {
     follow,
     isolation = 'read_uncommitted',
     highWatermark,
-  }: Omit<Selection, 'startOffset'>): bigint {
+  }: Omit<PassSelection, 'startOffset'>): bigint {
     const { logEndOffset } = this
     // Open transactions matter only if they can still end. The writer in this process ends none,
     // and none ends in a segment that is not the last.
@@ -207,7 +207,7 @@ export class RecordReader {
    */
   get #partitionHighWatermark(): bigint {
     if (this.#segment === undefined) return this.highWatermark
-    return new RecordReader(this.#log, { ...this.#options, segment: undefined, end: undefined })
+    return new ListingReader(this.#log, { ...this.#options, segment: undefined, end: undefined })
       .highWatermark
   }
 
@@ -248,7 +248,7 @@ export class RecordReader {
    * @param place the facts about the log that the default isolation needs; required with that
    * isolation
    */
-  read(selection: Selection = {}, place?: ReadPlace): RecordPass {
+  read(selection: PassSelection = {}, place?: TransactionContext): ListingPass {
     const { logStartOffset, logEndOffset } = this
     const { startTimestamp } = selection
     const startOffset = this.mayBeInDamagedEnd(selection.startOffset)
@@ -272,12 +272,12 @@ export class RecordReader {
       committed = new CommittedRecords(lookahead, place, selection)
     }
     // A pass normally ends at the present log end, or it would run after a busy writer for ever.
-    const isOpen = follow || selection.corrects === true // the log end may be what is damaged
-    const endOffset = isOpen ? selection.endOffset : lowest(logEndOffset, selection.endOffset)
+    const isOpenEnded = follow || selection.corrects === true // the log end may be what is damaged
+    const endOffset = isOpenEnded ? selection.endOffset : lowest(logEndOffset, selection.endOffset)
     try {
       if (selection.last !== undefined)
         start = this.#startOfLast(selection, transactions, committed)
-      return new RecordPass({
+      return new ListingPass({
         walker: new PartitionWalk(this.#context, {
           ...this.#rangeFrom(start),
           read: 'whole',
@@ -309,7 +309,7 @@ export class RecordReader {
   }
 
   /** See {@link backwardStarts}. */
-  backwardStarts({ last = 1, endOffset, isolation }: Selection): Iterable<bigint> {
+  backwardStarts({ last = 1, endOffset, isolation }: PassSelection): Iterable<bigint> {
     return backwardStarts(this.#listed(), {
       startOffset: this.logStartOffset,
       endOffset: this.nearest(endOffset ?? this.logEndOffset),
@@ -321,7 +321,7 @@ export class RecordReader {
   }
 
   #startOfLast(
-    selection: Selection,
+    selection: PassSelection,
     transactions: TransactionView | undefined,
     committed: CommittedRecords | undefined,
   ): bigint {
@@ -382,7 +382,10 @@ export class RecordReader {
    * Scans the log to its end, and returns the outcomes of the transactions from `startOffset` on.
    * Close the result.
    */
-  viewTransactions(startOffset: bigint, { last, follow = false }: Selection = {}): TransactionView {
+  viewTransactions(
+    startOffset: bigint,
+    { last, follow = false }: PassSelection = {},
+  ): TransactionView {
     const remoteEnd = this.#remoteEnd
     const isFromEnd = last !== undefined && remoteEnd === 0n
     const start = this.#newestSnapshot(
@@ -419,7 +422,7 @@ export class RecordReader {
 export function outOfRangeError(
   dir: string,
   offset: bigint,
-  { logStartOffset, logEndOffset }: Pick<RecordReader, 'logStartOffset' | 'logEndOffset'>,
+  { logStartOffset, logEndOffset }: Pick<ListingReader, 'logStartOffset' | 'logEndOffset'>,
 ): OffsetOutOfRangeError {
   return new OffsetOutOfRangeError(
     `offset ${offset} is outside the log, which begins at ${logStartOffset} and ends at ${logEndOffset}`,

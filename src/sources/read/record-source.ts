@@ -20,25 +20,25 @@ import { join } from 'node:path'
 import { hasLiveWriter, logFileName } from '../../storage/index.ts'
 import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { NamedLog, Source } from '../locate/source.ts'
-import type { PartitionName, SourcePass, SourceSelection } from './record-pass.ts'
-import { type FolderOptions, FolderReader } from './folder-reader.ts'
-import { HeldTopics } from '../locate/held-topics.ts'
+import type { PartitionName, PartitionPass, SourceSelection } from './record-pass.ts'
+import { type LivePartitionReaderOptions, LivePartitionReader } from './folder-reader.ts'
+import { PinnedTopics } from '../locate/held-topics.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { JoinedLog } from '../locate/joined-log.ts'
 import { type JoinedPart, JoinedReader } from './joined-reader.ts'
 import { survey } from '../locate/survey.ts'
-import type { ReadRange } from '../locate/elsewhere.ts'
+import type { RequestedRange } from '../locate/elsewhere.ts'
 
 export type { SourceSelection }
 
 /** A partition whose records can be read, in a directory or on a cluster. */
-export interface RecordSource extends PartitionName {
+export interface PartitionSource extends PartitionName {
   /**
    * Opens a pass over the selected records. Close it. Throws OffsetOutOfRangeError for a start
    * outside the log.
    */
-  open(selection: SourceSelection): SourcePass | Promise<SourcePass>
+  open(selection: SourceSelection): PartitionPass | Promise<PartitionPass>
   /**
    * Whether another process is writing to the partition right now, so that an incomplete last batch
    * is not damage.
@@ -57,9 +57,9 @@ export interface RecordSource extends PartitionName {
    */
   readonly backwardStarts?: ((selection: SourceSelection) => Iterable<bigint>) | undefined
   /** The partition directory; undefined for a partition of a cluster, or a merge of several. */
-  readonly folder?: PartitionPath | undefined
+  readonly partitionDir?: PartitionPath | undefined
   /** Returns a source for the same directory that reads through the given listing of it. */
-  readonly onListing?: ((listed: ListedPartition) => RecordSource) | undefined
+  readonly onListing?: ((listed: ListedPartition) => PartitionSource) | undefined
   /** The base offset of the one segment that is read; undefined if all are read. */
   readonly segment?: bigint | undefined
   /**
@@ -69,15 +69,15 @@ export interface RecordSource extends PartitionName {
   readonly joined?: JoinedPart | undefined
 }
 
-export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
+export type SourcesWrapper = (sources: readonly PartitionSource[]) => readonly PartitionSource[]
 
 /** The changes that a read which follows whole topics has to take in. */
-export interface TopicChanges {
+export interface FollowedTopicChanges {
   /**
    * Returns the partitions that have appeared since the last call. Throws if a cluster has replaced
    * the only topic that is followed.
    */
-  added(): readonly RecordSource[]
+  added(): readonly PartitionSource[]
   /**
    * Resolves as soon as a cluster's response has arrived since the last call, and after `ms` at the
    * latest.
@@ -87,12 +87,12 @@ export interface TopicChanges {
 
 /** The sources of a read, with the threads or the connections that they use. Close it. */
 export interface OpenedRecords {
-  readonly sources: readonly RecordSource[]
+  readonly sources: readonly PartitionSource[]
   /**
    * The watcher for new partitions. A cluster has one, and so do log directories in which several
    * topics are followed.
    */
-  readonly changes?: TopicChanges | undefined
+  readonly changes?: FollowedTopicChanges | undefined
   close(): Promise<void>
 }
 
@@ -101,15 +101,15 @@ export interface OpenedRecords {
  * is made with this.
  */
 export function derivedSource(
-  from: RecordSource,
-  own: Pick<RecordSource, 'open' | 'selectsLast'>,
-): RecordSource {
-  const { name, topic, partition, folder, backwardStarts, segment, joined } = from
+  from: PartitionSource,
+  own: Pick<PartitionSource, 'open' | 'selectsLast'>,
+): PartitionSource {
+  const { name, topic, partition, partitionDir, backwardStarts, segment, joined } = from
   return {
     name,
     topic,
     partition,
-    folder,
+    partitionDir,
     backwardStarts,
     segment,
     joined,
@@ -123,7 +123,7 @@ export function derivedSource(
 }
 
 export interface SourceReading {
-  readonly range?: ReadRange
+  readonly range?: RequestedRange
   /**
    * Whether the records that are here are delivered first, and those that are stored elsewhere are
    * only reported afterwards, as for `read`. By default such a read is refused.
@@ -135,13 +135,13 @@ export interface SourceReading {
  * Returns a source for each selected partition or segment. Throws InvalidArgumentError if records
  * of the range are stored elsewhere, such as in a bucket that was not named.
  */
-export function sourcesOf(source: Source, reading: SourceReading = {}): RecordSource[] {
+export function partitionSourcesOf(source: Source, reading: SourceReading = {}): PartitionSource[] {
   surveyRecords(source, reading)
   return sourcesOfLogs(source, source.logs())
 }
 
 /** Like {@link partitionSourcesOf}, but with one source for all named files of a log. */
-export function wholeSourcesOf(source: Source): RecordSource[] {
+export function wholeSourcesOf(source: Source): PartitionSource[] {
   surveyRecords(source, {})
   return sourcesOfLogs(source, source.wholeLogs())
 }
@@ -151,12 +151,12 @@ function surveyRecords(source: Source, { range, deliversPart = false }: SourceRe
   if (!deliversPart) source.omissions.refuse('elsewhere')
 }
 
-function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[] {
+function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): PartitionSource[] {
   const readerOf = memoized((log: JoinedLog) => new JoinedReader(log))
-  const held = source.keep(() => new HeldTopics(logs))
+  const pins = source.keep(() => new PinnedTopics(logs))
   return logs.map(({ partition, segment, joined }) =>
-    folderSource(partition, {
-      held,
+    partitionDirSource(partition, {
+      pins,
       segment,
       joined: joined && { reader: readerOf(joined.log), file: joined.file },
       isPartReported: () => source.omissions.has('elsewhere'),
@@ -167,19 +167,22 @@ function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[
 }
 
 /** Returns the source of a partition directory, or of one segment in it. */
-export function folderSource(partition: PartitionPath, options: FolderOptions = {}): RecordSource {
-  const { fs, dir, root } = partition
+export function partitionDirSource(
+  partition: PartitionPath,
+  options: LivePartitionReaderOptions = {},
+): PartitionSource {
+  const { fs, dir, logDir } = partition
   const { segment, joined } = options
-  const reader = new FolderReader(partition, options)
+  const reader = new LivePartitionReader(partition, options)
   return {
     name: partition.name,
     topic: partition.topic,
     partition: partition.partition,
     open: (selection) => reader.open(selection),
     backwardStarts: (selection) => reader.backwardStarts(selection),
-    isBeingWritten: () => hasLiveWriter(fs, dir, root),
-    folder: partition,
-    onListing: (listed) => folderSource(listed, options),
+    isBeingWritten: () => hasLiveWriter(fs, dir, logDir),
+    partitionDir: partition,
+    onListing: (listed) => partitionDirSource(listed, options),
     segment,
     joined,
     get sizeInBytes() {
@@ -190,7 +193,7 @@ export function folderSource(partition: PartitionPath, options: FolderOptions = 
 }
 
 /** Returns the total size of the sources in bytes; undefined if one of the sizes is unknown. */
-export function sizeOfSources(sources: readonly RecordSource[]): number | undefined {
+export function sizeOfSources(sources: readonly PartitionSource[]): number | undefined {
   const sizes = sources.map(({ sizeInBytes }) => sizeInBytes ?? Number.NaN)
   const sum = sizes.reduce((total, size) => total + size, 0)
   return Number.isNaN(sum) ? undefined : sum

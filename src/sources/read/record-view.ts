@@ -5,7 +5,7 @@
  * header fields of their batch.
  */
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
-import { contextOf, type RecordContext } from '../../records/record-context.ts'
+import { recordContextOf, type RecordContext } from '../../records/record-context.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 
@@ -14,14 +14,14 @@ export type { RecordContext }
 const NOTHING = Buffer.alloc(0)
 
 /** A key or a value as a range of a larger buffer, which saves a `Buffer` object for it. */
-export class ByteRange {
+export class ByteView {
   source: Buffer = NOTHING
   start = 0
   /** The length in bytes, or -1 for null. */
   length = -1
 
-  static of(bytes: Buffer | null): ByteRange {
-    return new ByteRange().set(bytes ?? NOTHING, 0, bytes?.length ?? -1)
+  static of(bytes: Buffer | null): ByteView {
+    return new ByteView().set(bytes ?? NOTHING, 0, bytes?.length ?? -1)
   }
 
   get end(): number {
@@ -40,8 +40,8 @@ export class ByteRange {
   }
 }
 
-const headerKey = new ByteRange()
-const headerValue = new ByteRange()
+const headerKey = new ByteView()
+const headerValue = new ByteView()
 
 /**
  * A record as the formats of `read` and `export` take it. One view is moved over all rows of a
@@ -52,8 +52,8 @@ export class RecordView {
   context: RecordContext
   offset: number | bigint = 0
   timestamp: number | bigint = 0
-  key = new ByteRange()
-  value = new ByteRange()
+  key = new ByteView()
+  value = new ByteView()
   sequence = NO_SEQUENCE
   /**
    * The record as an object, if the view was made from one. Only such a record can have a decoded
@@ -113,12 +113,12 @@ export class RecordView {
    * during the call.
    */
   visitHeaders(
-    visit: (key: ByteRange, value: ByteRange, index: number, isDecoded?: true) => void,
+    visit: (key: ByteView, value: ByteView, index: number, isDecoded?: true) => void,
   ): void {
     let index = 0
     if (this.#table === undefined) {
       for (const { key, value, isDecoded } of this.#headers)
-        visit(ByteRange.of(key), ByteRange.of(value), index++, isDecoded)
+        visit(ByteView.of(key), ByteView.of(value), index++, isDecoded)
       return
     }
     this.#table.visitHeaders(this.#row, (bytes, keyStart, keyLength, valueStart, valueLength) => {
@@ -177,7 +177,7 @@ export function viewsOfRecords(
     const next = iterator.next()
     if (next.done === true) return undefined
     if ('view' in next.value) return next.value.view
-    if (context === undefined || batch.isControl) context = contextOf(batch, next.value.key)
+    if (context === undefined || batch.isControl) context = recordContextOf(batch, next.value.key)
     return RecordView.of(next.value, context)
   }
 }

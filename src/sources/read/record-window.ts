@@ -10,7 +10,7 @@ import type { RecordBatch } from '../../records/record-batch.ts'
 import { RecordTable } from '../../records/record-table.ts'
 import type { RecordFilter } from './filter.ts'
 import { type NextView, RecordView } from './record-view.ts'
-import { hasTimes, type TimeRange } from './time-range.ts'
+import { hasTimeBounds, type TimeRange } from './time-range.ts'
 import { codecPool } from '../../records/codec-pool.ts'
 import { copyShared } from '../../records/codec-tasks.ts'
 import type { ChosenOffsets } from './chosen-offsets.ts'
@@ -99,7 +99,7 @@ export class RecordWindow {
   constructor(range: RecordRange, isCommitted?: IsCommitted) {
     this.range = range
     this.isCommitted = isCommitted
-    this.#selectsAll = range.filter === undefined && !hasTimes(range)
+    this.#selectsAll = range.filter === undefined && !hasTimeBounds(range)
     this.#limits = {
       from: Number(range.startOffset),
       to: Number(range.endOffset ?? Infinity),
@@ -161,7 +161,7 @@ export class RecordWindow {
     const isPlain = batch.compressionId === 0
     if (this.sizeInBytes === 0) {
       if (isPlain && sharesSource) table.clear(batch.source)
-      else if (this.#hasLargePayloads || !PayloadBuffer.suits(batch)) return false
+      else if (this.#hasLargePayloads || !PayloadBuffer.accepts(batch)) return false
       else table.clear((this.#payloads ??= new PayloadBuffer(2 * WINDOW_BYTES)).bytes)
     } else if (table.end - table.start >= WINDOW_BYTES) return false
     if (table.bytes !== batch.source) return this.#addPayload(batch)

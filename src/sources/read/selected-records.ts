@@ -95,7 +95,7 @@ export class SelectedRecords implements Iterable<LogRecord> {
 }
 
 /** Counts the selected records of a batch. Throws if they cannot be decoded. */
-export function countOf(records: Iterable<LogRecord>): number {
+export function selectedCountOf(records: Iterable<LogRecord>): number {
   const window = windowOf(records)
   if (window !== undefined) return window.count(Infinity)
   const iterator = records[Symbol.iterator]()
@@ -117,7 +117,7 @@ export class QuietCounter {
   }
 
   /** Returns the number of selected records in a batch; undefined if its records are damaged. */
-  countOf(batch: Batch): number | undefined {
+  countSelected(batch: Batch): number | undefined {
     const range = this.#range
     this.#window ??= new RecordWindow({
       ...range,
@@ -125,7 +125,7 @@ export class QuietCounter {
       onEnd: () => undefined,
     })
     try {
-      return wholeCountOf(batch, range) ?? countOf(new SelectedRecords(batch, this.#window))
+      return wholeCountOf(batch, range) ?? selectedCountOf(new SelectedRecords(batch, this.#window))
     } catch (error) {
       if (isDataError(error)) return undefined
       throw error
@@ -139,7 +139,7 @@ export class QuietCounter {
     if (listener === undefined || chosen !== undefined) return
     const { baseOffset, lastOffset } = batch
     const count =
-      wholeCountOf(batch, this.#range, { baseOffset, lastOffset }) ?? this.countOf(batch)
+      wholeCountOf(batch, this.#range, { baseOffset, lastOffset }) ?? this.countSelected(batch)
     if (count === 0) return
     const to = lastOffset + 1n
     listener({

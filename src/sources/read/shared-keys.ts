@@ -7,8 +7,8 @@ import { HASH_WORDS, type KeyHashes } from '../../base/collections/latest-offset
  * the key is deleted in its partition, and the bits above it are that partition's index in
  * `#partitions`.
  */
-const OWN_BITS = 20
-const HASH_MASK = -1 << OWN_BITS
+const PARTITION_BITS = 20
+const HASH_MASK = -1 << PARTITION_BITS
 
 /**
  * Finds a key that occurs in several partitions of one topic, for `--latest-per-key`. Offsets of
@@ -28,7 +28,7 @@ export class SharedKeys {
    */
   add(partition: number, hashes: KeyHashes): number | undefined {
     if (!this.#partitions.includes(partition)) this.#partitions.push(partition)
-    const place = this.#partitions.indexOf(partition)
+    const partitionIndex = this.#partitions.indexOf(partition)
     const slot = new Int32Array(HASH_WORDS)
     for (const table of this.#tables) table.reserve(hashes.length / HASH_WORDS / TABLE_COUNT)
     for (let from = 0; from < hashes.length; from += HASH_WORDS) {
@@ -39,12 +39,12 @@ export class SharedKeys {
       const isDeleted = first & 1
       slot[0] = first | 1
       slot[1] = hashes[from + 1] ?? 0
-      slot[2] = (third & HASH_MASK) | (place << 1) | isDeleted
+      slot[2] = (third & HASH_MASK) | (partitionIndex << 1) | isDeleted
       const table = this.#tables[third & (TABLE_COUNT - 1)] as HashTable
       const at = table.find(slot, 0)
       const known = table.words[at] === 0 ? undefined : (table.words[at + 2] ?? 0) & ~HASH_MASK
       if (known === undefined) table.put(slot, 0, at)
-      else if (known >> 1 !== place && (known & isDeleted) === 0)
+      else if (known >> 1 !== partitionIndex && (known & isDeleted) === 0)
         return this.#partitions[known >> 1]
     }
     freeBuffer(new Uint8Array(hashes.buffer))

@@ -12,7 +12,7 @@ export interface TimeRange {
 }
 
 /** Whether the range has a start or an end. */
-export function hasTimes({ startTimestamp, endTimestamp }: TimeRange): boolean {
+export function hasTimeBounds({ startTimestamp, endTimestamp }: TimeRange): boolean {
   return startTimestamp !== undefined || endTimestamp !== undefined
 }
 
@@ -26,14 +26,14 @@ export function isInTime(timestamp: bigint, { startTimestamp, endTimestamp }: Ti
  * timestamp but not the smallest.
  */
 export function mayBeInTime(batch: Batch, range: TimeRange): boolean {
-  if (!hasTimes(range)) return true
+  if (!hasTimeBounds(range)) return true
   if (hasOneTime(batch)) return isInTime(batch.maxTimestamp, range)
   return range.startTimestamp === undefined || batch.maxTimestamp >= range.startTimestamp
 }
 
 /** Whether a batch's header proves that all its records are in the range. */
 export function isWhollyInTime(batch: Batch, range: TimeRange): boolean {
-  if (!hasTimes(range)) return true
+  if (!hasTimeBounds(range)) return true
   return (
     isInTime(batch.maxTimestamp, range) && (range.startTimestamp === undefined || hasOneTime(batch))
   )

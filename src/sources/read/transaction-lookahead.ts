@@ -32,7 +32,7 @@ interface Doubt extends TransactionInDoubt {
 }
 
 /** The scan that is under way. */
-interface Begun {
+interface ActiveScan {
   /** The first offset that the scan can decide. */
   from: Int64
   readonly scan: TransactionScan
@@ -50,7 +50,7 @@ interface Begun {
  */
 export class TransactionLookahead {
   readonly #options: LookaheadOptions
-  #begun: Begun | undefined
+  #active: ActiveScan | undefined
   #mustCheck = false
 
   constructor(options: LookaheadOptions) {
@@ -63,10 +63,10 @@ export class TransactionLookahead {
    */
   outcomeOf(batch: TransactionPart): Outcome {
     const offset = baseOffsetOf(batch)
-    const begun = this.#begunFor(offset)
-    if (begun.before?.isAborted(batch) === true) return 'aborted'
-    if (offset >= begun.decidedBelow && !this.#scanToMarker(begun, batch)) return 'open'
-    return begun.scan.aborted.has(producerIdOf(batch), offset) ? 'aborted' : 'committed'
+    const active = this.#activeScanFor(offset)
+    if (active.before?.isAborted(batch) === true) return 'aborted'
+    if (offset >= active.decidedBelow && !this.#scanToMarker(active, batch)) return 'open'
+    return active.scan.aborted.has(producerIdOf(batch), offset) ? 'aborted' : 'committed'
   }
 
   /**
@@ -74,7 +74,7 @@ export class TransactionLookahead {
    * because the marker is missing.
    */
   doubtOf(batch: TransactionPart): Doubt | undefined {
-    const outcomes = this.#begun?.scan.outcomes
+    const outcomes = this.#active?.scan.outcomes
     const doubt = outcomes?.doubtOf(batch)
     return outcomes && doubt && { ...doubt, isAtLoss: outcomes.isAtLoss(doubt) }
   }
@@ -84,7 +84,7 @@ export class TransactionLookahead {
    * offset yet.
    */
   openAfter(offset: bigint): OngoingTransaction[] {
-    const { scan } = this.#begunFor(offset)
+    const { scan } = this.#activeScanFor(offset)
     while (scan.nextOffset <= offset && scan.advance(offset + 1n));
     return scan.outcomes.open.values().filter(({ firstOffset }) => firstOffset <= offset)
   }
@@ -95,43 +95,43 @@ export class TransactionLookahead {
    */
   damaged(): void {
     this.#mustCheck = true
-    if (this.#begun?.scan.isChecked !== false) return
+    if (this.#active?.scan.isChecked !== false) return
     this.close()
-    this.#begun = undefined
+    this.#active = undefined
   }
 
   /** Forgets the cached evidence, because the log may have grown. */
   refresh(): void {
-    this.#begun?.scan.outcomes.refresh()
+    this.#active?.scan.outcomes.refresh()
   }
 
   close(): void {
-    this.#begun?.scan.close()
+    this.#active?.scan.close()
   }
 
   /** Scans until the transaction of a batch has ended. Returns false if the log ends first. */
-  #scanToMarker(begun: Begun, batch: TransactionPart): boolean {
+  #scanToMarker(active: ActiveScan, batch: TransactionPart): boolean {
     const offset = baseOffsetOf(batch)
-    const { scan } = begun
+    const { scan } = active
     const isUndecided = (): boolean => scan.nextOffset <= offset || scan.outcomes.open.has(batch)
     if (!isUndecided()) return true
     // At damage the scan begins again and forgets its outcomes, so nothing counts as decided until
     // it has finished.
-    begun.decidedBelow = 0
+    active.decidedBelow = 0
     while (isUndecided()) {
-      if (begun.isFinished) return false
-      if (scan.aborted.forgetBelow(offset)) begun.from = offset
+      if (active.isFinished) return false
+      if (scan.aborted.forgetBelow(offset)) active.from = offset
       if (scan.advance()) continue
       if (this.#options.follow) return false
       scan.finish()
-      begun.isFinished = true
+      active.isFinished = true
     }
-    begun.decidedBelow = int64From(lowest(scan.nextOffset, scan.lastStableOffset))
+    active.decidedBelow = int64From(lowest(scan.nextOffset, scan.lastStableOffset))
     return true
   }
 
-  #begunFor(offset: Int64): Begun {
-    if (this.#begun !== undefined && this.#begun.from <= offset) return this.#begun
+  #activeScanFor(offset: Int64): ActiveScan {
+    if (this.#active !== undefined && this.#active.from <= offset) return this.#active
     this.close()
     const { start, before } = this.#options.startFor(BigInt(offset))
     const scan = new TransactionScan({
@@ -142,6 +142,6 @@ export class TransactionLookahead {
     })
     if (this.#mustCheck) scan.beginChecked()
     const from = before === undefined ? int64From(start.from) : 0
-    return (this.#begun = { from, scan, before, isFinished: false, decidedBelow: 0 })
+    return (this.#active = { from, scan, before, isFinished: false, decidedBelow: 0 })
   }
 }

@@ -15,7 +15,7 @@ import type { ProducersAt } from '../outcomes/side-files.ts'
 import { TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets, CompletedTransaction } from '../outcomes/open-transactions.ts'
 import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
-import { isDamage } from './damage.ts'
+import { isBatchDamage } from './damage.ts'
 
 /** The size of a batch with a transaction marker. */
 const MARKER_BYTES = 78
@@ -36,7 +36,7 @@ export interface TransactionScanOptions {
 }
 
 /** The state of one attempt, which is replaced when the scan begins again. */
-interface Scan {
+interface ScanState {
   readonly isChecked: boolean
   readonly walker: PartitionWalk
   readonly outcomes: TransactionOutcomes
@@ -58,7 +58,7 @@ interface Scan {
  */
 export class TransactionScan {
   readonly #options: TransactionScanOptions
-  #scan: Scan
+  #scan: ScanState
 
   constructor(options: TransactionScanOptions) {
     this.#options = options
@@ -96,7 +96,7 @@ export class TransactionScan {
     scan.unreplicated = scan.unreplicated.filter(({ lastOffset }) => lastOffset >= offset)
   }
 
-  #begin(read: 'headers' | 'whole'): Scan {
+  #begin(read: 'headers' | 'whole'): ScanState {
     const { log, context, start, follow, highWatermark } = this.#options
     const isChecked = read === 'whole'
     const corrects = isChecked && !follow
@@ -181,7 +181,7 @@ export class TransactionScan {
         aborted.add(ended.producerId, ended.firstOffset, ended.lastOffset)
       return true
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isBatchDamage(error)) throw error
       return false
     }
   }
@@ -219,7 +219,7 @@ export class TransactionScan {
       if (completed !== undefined) this.#add(completed, isReplicated)
       return true
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isBatchDamage(error)) throw error
       return false
     }
   }

@@ -42,7 +42,7 @@ export class TransactionView {
 
   #walkToEnd(): void {
     while (this.#scan.advance());
-    if (!this.#scan.isChecked && this.#isHeldByDamage()) {
+    if (!this.#scan.isChecked && this.#isBlockedByDamage()) {
       this.#scan.beginChecked()
       while (this.#scan.advance());
     }
@@ -74,7 +74,7 @@ export class TransactionView {
    * Whether the batch at the last stable offset is damaged. A damaged producer id looks like a
    * transaction that never ends.
    */
-  #isHeldByDamage(): boolean {
+  #isBlockedByDamage(): boolean {
     const { context, start, highWatermark } = this.#options
     const startOffset = this.#scan.lastStableOffset
     if (startOffset < start.from || startOffset >= highWatermark) return false

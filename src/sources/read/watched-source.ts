@@ -1,5 +1,5 @@
 import type { ReadEvent } from './record-pass.ts'
-import { type RecordSource, derivedSource } from './record-source.ts'
+import { type PartitionSource, derivedSource } from './record-source.ts'
 
 /**
  * Wraps a source so that `onEvent` observes each event of its passes (its ordered walks over the
@@ -8,10 +8,10 @@ import { type RecordSource, derivedSource } from './record-source.ts'
  * waiting.
  */
 export function watchedSource(
-  source: RecordSource,
+  source: PartitionSource,
   onEvent: (event: ReadEvent) => Promise<void> | void,
-): RecordSource {
-  const shown = (
+): PartitionSource {
+  const observed = (
     event: ReadEvent | undefined,
   ): ReadEvent | undefined | Promise<ReadEvent | undefined> => {
     const waiting = event && onEvent(event)
@@ -27,7 +27,7 @@ export function watchedSource(
         },
         next: () => {
           const event = pass.next()
-          return event instanceof Promise ? event.then(shown) : shown(event)
+          return event instanceof Promise ? event.then(observed) : observed(event)
         },
         nextWindow: () => {
           const window = pass.nextWindow()

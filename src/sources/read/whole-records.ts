@@ -6,21 +6,21 @@
  * the answer lacks (sources/omission.ts).
  */
 import type { Source } from '../locate/source.ts'
-import { type ReadRange, omissionsInRange } from '../locate/elsewhere.ts'
+import { type RequestedRange, omissionsInRange } from '../locate/elsewhere.ts'
 import { type Omission, refuse } from '../omission.ts'
 import { findLast } from './last-matches.ts'
 import {
   derivedSource,
   type OpenedRecords,
-  type RecordSource,
+  type PartitionSource,
   type SourceReading,
   type SourceSelection,
 } from './record-source.ts'
 
 /** An empty range, for which the survey finds nothing missing. */
-const NO_OFFSETS: ReadRange = { startAt: 'latest', endOffset: 0n }
+const NO_OFFSETS: RequestedRange = { startAt: 'latest', endOffset: 0n }
 
-export interface WholeReading extends Pick<SourceReading, 'deliversPart'> {
+export interface CompleteReadOptions extends Pick<SourceReading, 'deliversPart'> {
   readonly selection: SourceSelection
   /**
    * Whether an export continues an existing file, from which it learns the start offset of each
@@ -34,9 +34,9 @@ export interface WholeReading extends Pick<SourceReading, 'deliversPart'> {
  * the result.
  * @throws InvalidArgumentError if some of them are stored elsewhere
  */
-export async function openWhole(
+export async function openCompleteRecords(
   source: Source,
-  { selection, isResumed = false, deliversPart = false }: WholeReading,
+  { selection, isResumed = false, deliversPart = false }: CompleteReadOptions,
   open: (reading: SourceReading) => Promise<OpenedRecords>,
 ): Promise<OpenedRecords> {
   const { omissions } = source
@@ -44,9 +44,14 @@ export async function openWhole(
   if (omissions.isExcused('elsewhere') || (last === undefined && !isResumed))
     return open({ range: selection, deliversPart })
   const records = await open({ range: NO_OFFSETS, deliversPart })
-  const omissionsOf = ({ folder, segment }: RecordSource, range: ReadRange): Omission[] =>
-    folder === undefined || segment !== undefined ? [] : omissionsInRange(source, folder, range)
-  const checkedAtOpening = (each: RecordSource): RecordSource =>
+  const omissionsOf = (
+    { partitionDir, segment }: PartitionSource,
+    range: RequestedRange,
+  ): Omission[] =>
+    partitionDir === undefined || segment !== undefined
+      ? []
+      : omissionsInRange(source, partitionDir, range)
+  const checkedAtOpening = (each: PartitionSource): PartitionSource =>
     derivedSource(each, {
       selectsLast: each.selectsLast,
       open: (range) => {

@@ -9,7 +9,7 @@ import { BatchScanner, type FileSystem } from '../../storage/index.ts'
  *
  * @param startOf returns the byte position of the first batch, given the size of the file
  */
-export function* believedHeaders(
+export function* uncheckedHeaders(
   fs: FileSystem,
   path: string,
   startOf: (size: number) => number = () => 0,

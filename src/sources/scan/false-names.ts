@@ -16,7 +16,7 @@ import {
   txnIndexFileName,
   segmentBases,
 } from '../../storage/index.ts'
-import { believedHeaders } from './believed-headers.ts'
+import { uncheckedHeaders } from './believed-headers.ts'
 
 const SEGMENT_FILES = [logFileName, offsetIndexFileName, timeIndexFileName, txnIndexFileName]
 
@@ -24,10 +24,10 @@ const SEGMENT_FILES = [logFileName, offsetIndexFileName, timeIndexFileName, txnI
  * The misnamed segments of a partition: a map from the base offset in a segment's name to the base
  * offset that it should have.
  */
-export type FalseNames = ReadonlyMap<bigint, bigint>
+export type MisnamedSegments = ReadonlyMap<bigint, bigint>
 
 interface NamedSegment {
-  readonly name: bigint
+  readonly namedOffset: bigint
   /** The confirmed base offset of the segment's first batch; undefined if there is none. */
   readonly first: bigint | undefined
 }
@@ -40,16 +40,16 @@ interface NamedSegment {
  * - The second batch or a producer snapshot confirms the offset of the first.
  * - With the corrected names, all segments follow each other without overlap.
  */
-export function falseNames(fs: FileSystem, dir: string): FalseNames {
+export function findMisnamedSegments(fs: FileSystem, dir: string): MisnamedSegments {
   const segments = segmentBases(fs, dir).map((name) => ({
-    name,
+    namedOffset: name,
     first: firstOffset(fs, dir, name),
   }))
   const right = new Map<bigint, bigint>()
-  for (const [i, { name, first }] of segments.entries()) {
-    const next = segments[i + 1]?.name
-    if (first !== undefined && (first < name || (next !== undefined && first >= next))) {
-      right.set(name, first)
+  for (const [i, { namedOffset, first }] of segments.entries()) {
+    const next = segments[i + 1]?.namedOffset
+    if (first !== undefined && (first < namedOffset || (next !== undefined && first >= next))) {
+      right.set(namedOffset, first)
     }
   }
   const isRight = right.size > 0 && followEachOther(fs, dir, segments, right)
@@ -60,10 +60,10 @@ function followEachOther(
   fs: FileSystem,
   dir: string,
   segments: readonly NamedSegment[],
-  right: FalseNames,
+  right: MisnamedSegments,
 ): boolean {
   const ordered = segments
-    .map(({ name }) => ({ name, base: right.get(name) ?? name }))
+    .map(({ namedOffset }) => ({ name: namedOffset, base: right.get(namedOffset) ?? namedOffset }))
     .sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : 0))
   let end = -1n
   for (const { name, base } of ordered) {
@@ -79,7 +79,7 @@ function followEachOther(
  * confirms it, and otherwise undefined.
  */
 function firstOffset(fs: FileSystem, dir: string, name: bigint): bigint | undefined {
-  let first: OffsetRange | undefined
+  let first: BatchOffsetRange | undefined
   for (const batch of offsetRanges(fs, join(dir, logFileName(name)))) {
     if (first !== undefined) return batch.first === first.last + 1n ? first.first : undefined
     first = batch
@@ -94,7 +94,7 @@ function lastOffset(fs: FileSystem, path: string): bigint | undefined {
   return last
 }
 
-interface OffsetRange {
+interface BatchOffsetRange {
   readonly first: bigint
   /** The last offset of the batch, inclusive. */
   readonly last: bigint
@@ -104,9 +104,9 @@ interface OffsetRange {
  * Yields the offsets in the headers of a segment's batches, up to the first damage or legacy
  * message.
  */
-function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, void, void> {
+function* offsetRanges(fs: FileSystem, path: string): Generator<BatchOffsetRange, void, void> {
   try {
-    for (const batch of believedHeaders(fs, path)) {
+    for (const batch of uncheckedHeaders(fs, path)) {
       if (batch.magic !== MAGIC_VALUE_V2) return
       yield { first: batch.baseOffset, last: batch.lastOffset }
     }
@@ -119,12 +119,12 @@ function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, voi
  * A view for reading a partition directory, in which the files of each segment have the name that
  * matches its batches.
  */
-class RightNames extends RenamingFileSystem {
+class CorrectedNamesFileSystem extends RenamingFileSystem {
   readonly #dir: string
   /** A map from the right name of a file to the name that it has on the disk. */
   readonly #actual = new Map<string, string>()
 
-  constructor(below: FileSystem, dir: string, names: FalseNames) {
+  constructor(below: FileSystem, dir: string, names: MisnamedSegments) {
     super(below)
     this.#dir = resolve(dir)
     for (const [name, right] of names) {
@@ -157,7 +157,7 @@ class RightNames extends RenamingFileSystem {
 export function withRightNames(
   fs: FileSystem,
   dir: string,
-  names = falseNames(fs, dir),
+  names = findMisnamedSegments(fs, dir),
 ): FileSystem {
-  return names.size === 0 ? fs : new RightNames(fs, dir, names)
+  return names.size === 0 ? fs : new CorrectedNamesFileSystem(fs, dir, names)
 }

@@ -56,7 +56,7 @@ interface LaterBatch extends BatchClaim {
  * The headers that were read ahead in one `.log` file. `position` is the byte position of the next
  * header.
  */
-interface Run {
+interface HeaderRun {
   readonly batches: LaterBatch[]
   position: number
   /** Whether no batch begins at `position`. */
@@ -73,7 +73,7 @@ interface Run {
 export class LaterBatches {
   readonly #fs: FileSystem
   readonly #logs: readonly string[]
-  readonly #runs = new Map<number, Run>()
+  readonly #runs = new Map<number, HeaderRun>()
   #open: { readonly log: number; readonly file: OpenFile } | undefined
 
   /** @param logs the paths of the `.log` files, in the order of their offsets */
@@ -123,7 +123,7 @@ export class LaterBatches {
   }
 
   /** Reads more headers of a file, unless `MAX_BATCHES` are known or the file has no more. */
-  #fill(log: number, run: Run): void {
+  #fill(log: number, run: HeaderRun): void {
     if (run.isStopped || run.batches.length >= MAX_BATCHES) return
     try {
       const file = this.#file(log)
@@ -140,7 +140,7 @@ export class LaterBatches {
     if (run.isStopped) this.close()
   }
 
-  #runOf(log: number): Run {
+  #runOf(log: number): HeaderRun {
     const known = this.#runs.get(log)
     if (known !== undefined) return known
     for (const before of this.#runs.keys())
@@ -170,7 +170,7 @@ export class LaterBatches {
 }
 
 /** Reads the next header into the run. Returns false if no batch can begin there. */
-function readNext(log: number, file: OpenFile, size: number, run: Run): boolean {
+function readNext(log: number, file: OpenFile, size: number, run: HeaderRun): boolean {
   const { position, batches } = run
   run.isStopped = !mayBeBatch(file, position, size, ANY_OFFSET)
   if (run.isStopped) return false
@@ -199,7 +199,7 @@ function readNext(log: number, file: OpenFile, size: number, run: Run): boolean 
  * Forgets the batches before a position. If that lies after all headers that were read, reading
  * continues from there.
  */
-function passUpTo(run: Run, position: number): void {
+function passUpTo(run: HeaderRun, position: number): void {
   const { batches } = run
   while (batches[0] !== undefined && batches[0].position < position) batches.shift()
   if (position < run.position) return

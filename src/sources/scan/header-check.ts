@@ -23,7 +23,7 @@ import {
 import { type BatchClaim, LaterBatches } from './false-offsets.ts'
 
 /** The location of a batch. */
-export interface BatchPlace {
+export interface BatchEndPosition {
   /** The base offset in the name of the batch's `.log` file. */
   readonly segment: bigint
   /** The byte position after the batch. */
@@ -94,14 +94,14 @@ export class HeaderCheck {
   readonly #around: Surroundings
   readonly #later: LaterBatches
   /** The index in `bases` of the segment that was asked for last. */
-  #log = 0
+  #logIndex = 0
   /** The leader epoch of the previous batch. */
   #epoch: number | undefined
   /**
    * The number of the checkpoint's epochs that begin at or below the last offset of the previous
    * batch.
    */
-  #begun = 0
+  #begunEpochCount = 0
 
   private constructor(fs: FileSystem, around: Surroundings) {
     this.#fs = fs
@@ -125,7 +125,7 @@ export class HeaderCheck {
   }
 
   /** Returns a fresh check for another walk over the same files, without listing them again. */
-  anew(): HeaderCheck {
+  forNewWalk(): HeaderCheck {
     return new HeaderCheck(this.#fs, this.#around)
   }
 
@@ -145,7 +145,7 @@ export class HeaderCheck {
    */
   offsetProblem(
     claim: BatchClaim,
-    place: BatchPlace,
+    place: BatchEndPosition,
     before: Predecessor,
   ): OffsetProblem | undefined {
     const found = this.#judge(claim, place, before)
@@ -159,7 +159,7 @@ export class HeaderCheck {
    */
   offsetProblemOrDoubt(
     claim: BatchClaim,
-    place: BatchPlace,
+    place: BatchEndPosition,
     before: Predecessor,
   ): OffsetProblem | OffsetDoubt | undefined {
     const found = this.#judge(claim, place, before)
@@ -177,21 +177,21 @@ export class HeaderCheck {
    * Returns the offset that a batch must lie below, whatever it claims: the start of the next
    * intact batch, or of the next segment.
    */
-  offsetLimit({ segment, end }: BatchPlace): bigint {
-    const log = this.#logOf(segment)
+  offsetLimit({ segment, end }: BatchEndPosition): bigint {
+    const log = this.#logIndexOf(segment)
     if (log < 0) return MAX_INT64
     return this.#later.nextIn(log, end)?.baseOffset ?? this.#around.bases[log + 1] ?? MAX_INT64
   }
 
   #judge(
     claim: BatchClaim,
-    place: BatchPlace,
+    place: BatchEndPosition,
     before: Predecessor,
   ): OffsetProblem | OffsetDoubt | undefined {
     const { baseOffset, lastOffset } = claim
     const { segment, end } = place
     const { bases, logs } = this.#around
-    const log = this.#logOf(segment)
+    const log = this.#logIndexOf(segment)
     if (log < 0) return undefined // retention has just removed it
     const next = bases[log + 1]
     const first = before.nextOffset > segment ? before.nextOffset : segment
@@ -244,8 +244,12 @@ export class HeaderCheck {
    * between its neighbours, or up to the log end that a snapshot names. If more bits differ, it may
    * be a batch from elsewhere that was written to a wrong place.
    */
-  correctOffset(batch: Batch, { segment, end }: BatchPlace, expected: bigint): bigint | undefined {
-    const log = this.#logOf(segment)
+  correctOffset(
+    batch: Batch,
+    { segment, end }: BatchEndPosition,
+    expected: bigint,
+  ): bigint | undefined {
+    const log = this.#logIndexOf(segment)
     if (batch.magic < MAGIC_VALUE_V2 || log < 0) return undefined
     const { baseOffset, lastOffset } = claimOf(batch)
     const first = expected > segment ? expected : segment
@@ -261,32 +265,32 @@ export class HeaderCheck {
    * Returns the right leader epoch of a batch if the one in its header is false; undefined if
    * nothing speaks against that. The batch's offsets must be right.
    */
-  correctEpoch(batch: Batch, { segment, end }: BatchPlace): number | undefined {
+  correctEpoch(batch: Batch, { segment, end }: BatchEndPosition): number | undefined {
     if (batch.magic < MAGIC_VALUE_V2) return undefined
     const { epochs } = this.#around
     const epoch = batch.partitionLeaderEpoch
-    const next = epochs[this.#begun]
+    const next = epochs[this.#begunEpochCount]
     if (epoch === this.#epoch && (next === undefined || next.startOffset > batch.baseOffset)) {
       return undefined
     }
     const claim = claimOf(batch)
     const later = (): readonly BatchClaim[] => {
-      const log = this.#logOf(segment)
+      const log = this.#logIndexOf(segment)
       return log < 0 ? [] : this.#later.after(log, end)
     }
     const right = rightEpoch(claim, this.#epoch, later, epochs)
     this.#epoch = right ?? epoch
-    this.#begun = countWhile(
+    this.#begunEpochCount = countWhile(
       epochs.length,
       (n) => (epochs[n]?.startOffset ?? 0n) <= claim.lastOffset,
     )
     return right
   }
 
-  #logOf(segment: bigint): number {
+  #logIndexOf(segment: bigint): number {
     const { bases } = this.#around
-    if (bases[this.#log] !== segment) this.#log = positionAmong(bases, segment)
-    return this.#log
+    if (bases[this.#logIndex] !== segment) this.#logIndex = positionAmong(bases, segment)
+    return this.#logIndex
   }
 
   close(): void {

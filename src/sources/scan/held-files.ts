@@ -20,7 +20,7 @@
  */
 import { resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import {
   type FileStat,
@@ -34,7 +34,7 @@ import {
   readWhole,
 } from '../../storage/index.ts'
 
-interface Held {
+interface Pin {
   readonly file: OpenFile
   /** The status of the file when it was opened. */
   readonly stat: FileStat
@@ -45,31 +45,31 @@ interface Held {
 }
 
 /** All instances that have pinned files in this thread. */
-const HOLDING = new Set<HeldFiles>()
-let heldCount = 0
-let maxHeldCount: number | undefined
+const PINNING_INSTANCES = new Set<PinnedFiles>()
+let pinnedCount = 0
+let maxPinnedCount: number | undefined
 
 /**
  * Returns how many more files can be pinned. The limit is a quarter of the descriptors, because a
  * writer in the same process takes up to half, and the application needs some.
  */
-export function roomForFiles(): number {
-  return (maxHeldCount ??= Math.floor(openFileLimit() / 4)) - heldCount
+export function roomForPins(): number {
+  return (maxPinnedCount ??= Math.floor(openFileLimit() / 4)) - pinnedCount
 }
 
 /**
  * A file system that serves pinned files from their open descriptors, even after a broker has
  * deleted or replaced them. Any other path is forwarded to the disk.
  */
-export class HeldFiles extends ForwardingFileSystem {
+export class PinnedFiles extends ForwardingFileSystem {
   /** The pinned files, by absolute path. */
-  readonly #held = new Map<string, Held>()
+  readonly #pins = new Map<string, Pin>()
 
   /**
    * Whether files are pinned at all. The files of buckets and archives never change. On Windows, an
    * open file would make the broker's renames fail.
    */
-  get canHold(): boolean {
+  get canPin(): boolean {
     return !hasMounts(this) && renamesOpenFiles()
   }
 
@@ -79,11 +79,11 @@ export class HeldFiles extends ForwardingFileSystem {
    * room for all, and are opened last.
    * @returns false if there is no room for all
    */
-  hold(paths: readonly string[]): boolean {
-    if (!this.canHold) return true
-    const wanted = new Set(paths.map((path) => resolve(path)).filter((it) => !this.#held.has(it)))
-    const taken = [...wanted].slice(0, roomForFiles())
-    HOLDING.add(this)
+  pin(paths: readonly string[]): boolean {
+    if (!this.canPin) return true
+    const wanted = new Set(paths.map((path) => resolve(path)).filter((it) => !this.#pins.has(it)))
+    const taken = [...wanted].slice(0, roomForPins())
+    PINNING_INSTANCES.add(this)
     try {
       for (const path of taken.toReversed()) bestEffort(() => this.#add(path))
     } catch (error) {
@@ -96,10 +96,10 @@ export class HeldFiles extends ForwardingFileSystem {
 
   /** Releases all pins. A file that a reader has open stays open until that reader closes it. */
   release(): void {
-    HOLDING.delete(this)
-    heldCount -= this.#held.size
-    this.#held.forEach(leave)
-    this.#held.clear()
+    PINNING_INSTANCES.delete(this)
+    pinnedCount -= this.#pins.size
+    this.#pins.forEach(dropUser)
+    this.#pins.clear()
   }
 
   override exists(path: string): boolean {
@@ -108,24 +108,24 @@ export class HeldFiles extends ForwardingFileSystem {
 
   override stat(path: string): FileStat | undefined {
     const now = super.stat(path)
-    const held = this.#find(path)
-    if (held === undefined || now?.inode === held.stat.inode) return now
-    return { ...held.stat, size: held.file.size() }
+    const pin = this.#find(path)
+    if (pin === undefined || now?.inode === pin.stat.inode) return now
+    return { ...pin.stat, size: pin.file.size() }
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    const held = mode === 'read' ? this.#find(path) : undefined
-    return held ? new HeldFile(held, path) : withDescriptor(() => super.open(path, mode))
+    const pin = mode === 'read' ? this.#find(path) : undefined
+    return pin ? new PinnedFileHandle(pin, path) : withDescriptor(() => super.open(path, mode))
   }
 
   override readFile(path: string, maxBytes: number): Buffer {
-    const held = this.#find(path)
-    if (held === undefined) return withDescriptor(() => super.readFile(path, maxBytes))
-    return readWhole(new HeldFile(held, path), path, maxBytes)
+    const pin = this.#find(path)
+    if (pin === undefined) return withDescriptor(() => super.readFile(path, maxBytes))
+    return readWhole(new PinnedFileHandle(pin, path), path, maxBytes)
   }
 
   /** Returns the status that a file had when it was pinned; undefined if it is not pinned. */
-  heldStat(path: string): FileStat | undefined {
+  pinnedStat(path: string): FileStat | undefined {
     return this.#find(path)?.stat
   }
 
@@ -134,13 +134,13 @@ export class HeldFiles extends ForwardingFileSystem {
     if (stat?.isFile !== true) return
     const file = this.below.open(path, 'read')
     const { inode, openedSize: size = stat.size } = file
-    this.#held.set(path, { file, stat: { ...stat, inode, size }, userCount: 1 })
-    heldCount++
+    this.#pins.set(path, { file, stat: { ...stat, inode, size }, userCount: 1 })
+    pinnedCount++
   }
 
-  #find(path: string): Held | undefined {
-    if (this.#held.size === 0) return undefined
-    return this.#held.get(path) ?? this.#held.get(resolve(path))
+  #find(path: string): Pin | undefined {
+    if (this.#pins.size === 0) return undefined
+    return this.#pins.get(path) ?? this.#pins.get(resolve(path))
   }
 }
 
@@ -153,33 +153,33 @@ function withDescriptor<T>(open: () => T): T {
   try {
     return open()
   } catch (error) {
-    if (!isOutOfDescriptors(error) || heldCount === 0) throw error
-    for (const each of HOLDING) each.release()
+    if (!isOutOfDescriptors(error) || pinnedCount === 0) throw error
+    for (const each of PINNING_INSTANCES) each.release()
     return open()
   }
 }
 
-function leave(held: Held): void {
-  if (--held.userCount === 0) held.file.close()
+function dropUser(pin: Pin): void {
+  if (--pin.userCount === 0) pin.file.close()
 }
 
 /**
  * One reader's handle on a pinned file. Closing it closes the descriptor only if the pin and all
  * other handles are gone.
  */
-class HeldFile extends ForwardingFile {
-  readonly hold: NonNullable<OpenFile['hold']>
+class PinnedFileHandle extends ForwardingFile {
+  readonly pin: NonNullable<OpenFile['pin']>
   readonly #path: string
   readonly #openedSize: number
-  #held: Held | undefined
+  #pin: Pin | undefined
 
-  constructor(held: Held, path: string) {
-    super(held.file)
-    this.hold = () => held.file.hold?.() ?? (() => undefined)
+  constructor(pin: Pin, path: string) {
+    super(pin.file)
+    this.pin = () => pin.file.pin?.() ?? (() => undefined)
     this.#path = path
-    this.#openedSize = held.file.size()
-    this.#held = held
-    held.userCount++
+    this.#openedSize = pin.file.size()
+    this.#pin = pin
+    pin.userCount++
   }
 
   override get path(): string {
@@ -194,12 +194,12 @@ class HeldFile extends ForwardingFile {
     return this.file.prefetch?.(position, length)
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 
   override close(): void {
-    if (this.#held !== undefined) leave(this.#held)
-    this.#held = undefined
+    if (this.#pin !== undefined) dropUser(this.#pin)
+    this.#pin = undefined
   }
 }

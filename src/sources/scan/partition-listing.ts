@@ -9,7 +9,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { StorageIoError } from '../../base/errors.ts'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import {
   type FileStat,
   type FileSystem,
@@ -24,25 +24,29 @@ import {
   osErrorCode,
   OWN_CHECKPOINT_NAME,
   PARTITION_METADATA_NAME,
-  type RootState,
+  type LogDirState,
 } from '../../storage/index.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { HeldFiles } from './held-files.ts'
+import { PinnedFiles } from './held-files.ts'
 
 /**
  * Matches the files that make up the segments. A broker removes the directory's other files, and
  * replaces its checkpoints, without changing any record.
  */
-const OF_LOG = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/
-const OF_BATCHES = /\.log(?:\.swap)?$/
-const OF_CLEANER = /\.(?:cleaned|swap|deleted)$/
-const OF_PARTITION = [PARTITION_METADATA_NAME, LEADER_EPOCH_CHECKPOINT_NAME, OWN_CHECKPOINT_NAME]
+const SEGMENT_FILE = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/
+const LOG_FILE = /\.log(?:\.swap)?$/
+const CLEANER_FILE = /\.(?:cleaned|swap|deleted)$/
+const PARTITION_FILE_NAMES = [
+  PARTITION_METADATA_NAME,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  OWN_CHECKPOINT_NAME,
+]
 /** The number of names that one system call returns at least. */
 const NAMES_PER_CALL = 400
 const MAX_LISTINGS = 5
 
 /** The status of a file when a reader first looked at it. */
-type Seen = Pick<FileStat, 'size' | 'inode'> & { readonly mtimeMs?: number }
+type SeenStat = Pick<FileStat, 'size' | 'inode'> & { readonly mtimeMs?: number }
 
 /** The segments that a read needs. By default they begin with the first, and end with the last. */
 export interface SegmentRange {
@@ -54,7 +58,7 @@ export interface SegmentRange {
 }
 
 /** The offsets of a partition in the checkpoints of its log directory. */
-export type StoredOffsets = Pick<RootState, 'logStartOffset' | 'highWatermark'>
+export type CheckpointedOffsets = Pick<LogDirState, 'logStartOffset' | 'highWatermark'>
 
 /**
  * A partition directory that is listed once, so that all parts of a reader see the same segments.
@@ -76,13 +80,13 @@ export class PartitionListing extends ForwardingFileSystem {
    * The offsets in the checkpoints when the files were first pinned; undefined while none are. They
    * are kept because retention raises the log start, and a deleted topic has no entries.
    */
-  heldOffsets: StoredOffsets | undefined
-  readonly #held: HeldFiles
-  readonly #holders = new Set<object>()
+  pinnedOffsets: CheckpointedOffsets | undefined
+  readonly #pinned: PinnedFiles
+  readonly #pinOwners = new Set<object>()
   /** The number of bytes that readers need of each log, by its name; see {@link needOnly}. */
   readonly #neededBytes = new Map<string, number>()
   readonly #listed: ReadonlySet<string>
-  readonly #seen = new Map<string, Seen>()
+  readonly #seen = new Map<string, SeenStat>()
   /** The whole status of each log that {@link seeLogs} has looked at. */
   readonly #seenLogs = new Map<string, FileStat | undefined>()
   /**
@@ -94,9 +98,9 @@ export class PartitionListing extends ForwardingFileSystem {
 
   /** Lists the directory. Throws StorageIoError. */
   constructor(fs: FileSystem, dir: string) {
-    const held = new HeldFiles(unlisted(fs))
-    super(held)
-    this.#held = held
+    const pinned = new PinnedFiles(unlisted(fs))
+    super(pinned)
+    this.#pinned = pinned
     this.current = unlisted(fs)
     this.dir = dir
     this.#spellings.add(dir)
@@ -112,11 +116,11 @@ export class PartitionListing extends ForwardingFileSystem {
 
   /** The same files, as a file system through which a change does not outdate the listing. */
   get unwatched(): FileSystem {
-    return this.#held
+    return this.#pinned
   }
 
-  get canHold(): boolean {
-    return this.#held.canHold
+  get canPin(): boolean {
+    return this.#pinned.canPin
   }
 
   /**
@@ -156,12 +160,12 @@ export class PartitionListing extends ForwardingFileSystem {
       string,
     ]
     const names = this.names.filter(
-      (name) => ((name >= low && name < high) || name >= active) && OF_LOG.test(name),
+      (name) => ((name >= low && name < high) || name >= active) && SEGMENT_FILE.test(name),
     )
     return [
-      ...names.filter((name) => OF_BATCHES.test(name)),
-      ...OF_PARTITION.filter((name) => this.#listed.has(name)),
-      ...names.filter((name) => !OF_BATCHES.test(name)),
+      ...names.filter((name) => LOG_FILE.test(name)),
+      ...PARTITION_FILE_NAMES.filter((name) => this.#listed.has(name)),
+      ...names.filter((name) => !LOG_FILE.test(name)),
     ]
   }
 
@@ -171,25 +175,25 @@ export class PartitionListing extends ForwardingFileSystem {
    * still the file that was seen.
    * @returns false if there is no room for all
    */
-  hold(holder: object, names: readonly string[]): boolean {
+  pin(owner: object, names: readonly string[]): boolean {
     this.seeLogs()
-    if (!this.canHold || this.#isOutdated) return true
-    this.#holders.add(holder)
+    if (!this.canPin || this.#isOutdated) return true
+    this.#pinOwners.add(owner)
     const paths = names.map((name) => join(this.dir, name))
-    const added = paths.filter((path) => this.#held.heldStat(path) === undefined)
-    const hasRoom = this.#held.hold(added)
+    const added = paths.filter((path) => this.#pinned.pinnedStat(path) === undefined)
+    const hasRoom = this.#pinned.pin(added)
     for (const path of added) {
-      const stat = this.#held.heldStat(path)
+      const stat = this.#pinned.pinnedStat(path)
       if (stat ? !this.#isAsSeen(basename(path), stat) : hasRoom && !this.current.exists(path))
         this.outdate()
     }
     return hasRoom
   }
 
-  release(holder: object): void {
-    if (!this.#holders.delete(holder) || this.#holders.size > 0) return
-    this.#held.release()
-    this.heldOffsets = undefined
+  release(owner: object): void {
+    if (!this.#pinOwners.delete(owner) || this.#pinOwners.size > 0) return
+    this.#pinned.release()
+    this.pinnedOffsets = undefined
   }
 
   /**
@@ -272,11 +276,11 @@ export class PartitionListing extends ForwardingFileSystem {
     if (name === undefined) return this.below.stat(path)
     // The recorded status is returned for a segment outside the pinned range. A broker may remove
     // such a segment, which matters only to a reader that opens it.
-    const isOutside = this.#holders.size > 0 && this.#held.heldStat(path) === undefined
+    const isOutside = this.#pinOwners.size > 0 && this.#pinned.pinnedStat(path) === undefined
     const seen = isOutside && name !== this.logNames.at(-1) ? this.#seenLogs.get(name) : undefined
     if (seen !== undefined) return seen
     const stat = this.below.stat(path)
-    if (stat === undefined ? OF_LOG.test(name) : !this.#isAsSeen(name, stat))
+    if (stat === undefined ? SEGMENT_FILE.test(name) : !this.#isAsSeen(name, stat))
       this.#isOutdated = true
     return stat
   }
@@ -327,13 +331,12 @@ export class PartitionListing extends ForwardingFileSystem {
    * Whether a file is still the one that was first seen, with a permitted size. The first call for
    * a name only records its status.
    */
-  #isAsSeen(name: string, now: Seen): boolean {
+  #isAsSeen(name: string, now: SeenStat): boolean {
     const seen = this.#seen.get(name)
     if (seen === undefined) this.#seen.set(name, now)
-    if (seen === undefined || !OF_LOG.test(name)) return true
+    if (seen === undefined || !SEGMENT_FILE.test(name)) return true
     return (
-      !isReplaced(seen, now) &&
-      (!OF_BATCHES.test(name) || this.#mayBecome(name, seen.size, now.size))
+      !isReplaced(seen, now) && (!LOG_FILE.test(name) || this.#mayBecome(name, seen.size, now.size))
     )
   }
 
@@ -344,7 +347,7 @@ export class PartitionListing extends ForwardingFileSystem {
   #mayBecome(name: string, size: number, now: number): boolean {
     const neededBytes = this.#neededBytes.get(name)
     if (neededBytes !== undefined) return now >= neededBytes
-    return now === size || (now > size && (name === this.logNames.at(-1) || !OF_BATCHES.test(name)))
+    return now === size || (now > size && (name === this.logNames.at(-1) || !LOG_FILE.test(name)))
   }
 
   #unlessGone<T>(read: () => T): T {
@@ -378,7 +381,7 @@ export function unlisted(fs: FileSystem): FileSystem {
  * file may be the only one of its segment.
  */
 export function logNamesIn(names: readonly string[]): readonly string[] {
-  return names.filter((name) => OF_BATCHES.test(name) && offsetOfFileName(name) !== undefined)
+  return names.filter((name) => LOG_FILE.test(name) && offsetOfFileName(name) !== undefined)
 }
 
 /**
@@ -388,7 +391,7 @@ export function logNamesIn(names: readonly string[]): readonly string[] {
 function namesIn(fs: FileSystem, dir: string): readonly string[] {
   let names = fs.list(dir)
   for (let count = 1; count < MAX_LISTINGS; count++) {
-    if (names.length < NAMES_PER_CALL || !names.some((name) => OF_CLEANER.test(name))) break
+    if (names.length < NAMES_PER_CALL || !names.some((name) => CLEANER_FILE.test(name))) break
     const before = names
     if (areSame((names = fs.list(dir)), before)) break
   }
@@ -399,13 +402,13 @@ function areSame(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((name, at) => name === b[at])
 }
 
-function isReplaced(seen: Seen, now: Seen): boolean {
+function isReplaced(seen: SeenStat, now: SeenStat): boolean {
   return seen.inode !== undefined && now.inode !== undefined && seen.inode !== now.inode
 }
 
 /** An open file of a listing, which notices when it is truncated. */
 class ListedFile extends ForwardingFile {
-  readonly hold: NonNullable<OpenFile['hold']>
+  readonly pin: NonNullable<OpenFile['pin']>
   readonly #size: number
   readonly #checkSize: ((size: number) => void) | undefined
 
@@ -415,7 +418,7 @@ class ListedFile extends ForwardingFile {
    */
   constructor(file: OpenFile, size: number, checkSize: ((size: number) => void) | undefined) {
     super(file)
-    this.hold = () => file.hold?.() ?? (() => undefined)
+    this.pin = () => file.pin?.() ?? (() => undefined)
     this.#size = size
     this.#checkSize = checkSize
   }
@@ -439,7 +442,7 @@ class ListedFile extends ForwardingFile {
     return this.file.prefetch?.(position, length)
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 }

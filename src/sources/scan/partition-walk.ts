@@ -29,7 +29,7 @@ import {
 } from '../../storage/index.ts'
 import type { BatchClaim } from './false-offsets.ts'
 import {
-  type BatchPlace,
+  type BatchEndPosition,
   claimOf,
   HeaderCheck,
   type OffsetDoubt,
@@ -145,7 +145,7 @@ export interface PartitionWalkOptions {
    * @param expected the offset after the previous batch
    */
   readonly isMisplaced?:
-    | ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean)
+    | ((claim: BatchClaim, place: BatchEndPosition, expected: bigint) => boolean)
     | undefined
   /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
   readonly bases?: readonly bigint[] | undefined
@@ -265,7 +265,7 @@ export class PartitionWalk {
   }
 
   /** Whether segments may be read over a network, where each read is a request. */
-  get #takesRequests(): boolean {
+  get #isRemote(): boolean {
     const origin = originOf(this.#context.fs, this.#context.dir)
     return origin.isOverNetwork || origin.remotePart !== undefined
   }
@@ -292,7 +292,7 @@ export class PartitionWalk {
       sought: this.#startOffset,
       isChecked: read === 'whole',
       doubtsGaps,
-      takesRequests: this.#takesRequests,
+      isRemote: this.#isRemote,
     })
     this.#position = position
     if (nextOffset !== undefined) this.#raiseMinOffset(nextOffset - 1n)
@@ -371,7 +371,7 @@ export class PartitionWalk {
     let expected = Number(this.#minOffset)
     let at = position
     const { onBatch } = this.#options
-    log.passBuffered((batch) => {
+    log.consumeBuffered((batch) => {
       if (at >= this.#stopPosition) return false
       const next = expected + batch.lastOffsetDelta + 1
       if (batch.int64Number(OFFSET_POSITION) !== expected) return false
@@ -630,10 +630,11 @@ export class PartitionWalk {
 
   get #headers(): HeaderCheck {
     return (this.#check ??=
-      this.#options.headers?.anew() ?? HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
+      this.#options.headers?.forNewWalk() ??
+      HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
   }
 
-  #placeIn(log: Pick<LogWalk, 'position'>): BatchPlace {
+  #placeIn(log: Pick<LogWalk, 'position'>): BatchEndPosition {
     return { segment: this.#base, end: log.position }
   }
 

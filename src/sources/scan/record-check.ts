@@ -25,9 +25,9 @@ const CONTROL_BIT = 0x20
 const DELETE_HORIZON_BIT = 0x40
 
 /** Reports a finding about the batch that is being checked. */
-type Say = (code: FindingCode, message: string) => void
+type ReportFinding = (code: FindingCode, message: string) => void
 
-function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
+function findingReporterFor(batch: Batch, file: string, reporter: FindingReporter): ReportFinding {
   return (code, message) => {
     const { position, offset } = batch.place
     reporter.report(code, { file, position, offset }, message)
@@ -38,9 +38,9 @@ function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
  * Returns the reporter for values that no known Kafka writes. If a newer Kafka has written the log,
  * they become the harmless finding `L24-unknown-batch`.
  */
-function unknownOf(say: Say, isOfNewerKafka: boolean): Say {
-  if (!isOfNewerKafka) return say
-  return (_, message) => say('L24-unknown-batch', `probably of a newer Kafka: ${message}`)
+function unknownValueReporter(report: ReportFinding, isOfNewerKafka: boolean): ReportFinding {
+  if (!isOfNewerKafka) return report
+  return (_, message) => report('L24-unknown-batch', `probably of a newer Kafka: ${message}`)
 }
 
 /** Makes the checks that need only the header. */
@@ -51,9 +51,10 @@ export function verifyBatchHeader(
   isOfNewerKafka: boolean,
 ): void {
   if (batch instanceof RecordBatch) {
-    if (!isOrdinary(batch)) verifyV2Header(batch, sayOf(batch, file, reporter), isOfNewerKafka)
+    if (!isOrdinary(batch))
+      verifyV2Header(batch, findingReporterFor(batch, file, reporter), isOfNewerKafka)
   } else if (batch instanceof LegacyBatch && legacyCodec(batch) >= COMPRESSION_TYPES.length - 1) {
-    sayOf(
+    findingReporterFor(
       batch,
       file,
       reporter,
@@ -90,34 +91,37 @@ function legacyCodec(batch: LegacyBatch): number {
   return (batch.buffer[17] ?? 0) & 0x07
 }
 
-function verifyV2Header(batch: RecordBatch, say: Say, isOfNewerKafka: boolean): void {
-  const sayUnknown = unknownOf(say, isOfNewerKafka)
+function verifyV2Header(batch: RecordBatch, report: ReportFinding, isOfNewerKafka: boolean): void {
+  const reportUnknown = unknownValueReporter(report, isOfNewerKafka)
   const { lastOffsetDelta, count, attributes } = batch
   if (lastOffsetDelta < 0 || count < 0 || count > lastOffsetDelta + 1) {
-    say(
+    report(
       'L8-record-count',
       `a batch has the record count ${count}, which is impossible with the last offset delta ${lastOffsetDelta}`,
     )
   }
   if ((attributes & UNUSED_ATTRIBUTES) !== 0) {
-    sayUnknown(
+    reportUnknown(
       'L13-attributes',
       `attributes 0x${(attributes & 0xffff).toString(16)} have unused bits set`,
     )
   }
   if (batch.compressionId >= COMPRESSION_TYPES.length) {
-    sayUnknown('L13-unknown-codec', `a batch names codec ${batch.compressionId}; Kafka has 0 to 4`)
+    reportUnknown(
+      'L13-unknown-codec',
+      `a batch names codec ${batch.compressionId}; Kafka has 0 to 4`,
+    )
   }
   if (batch.hasDeleteHorizon && batch.baseTimestamp < 0n) {
-    say('L13-attributes', `the delete horizon is ${batch.baseTimestamp}`)
+    report('L13-attributes', `the delete horizon is ${batch.baseTimestamp}`)
   }
-  verifyProducerFields(batch, say)
-  if (count === 0) verifyEmptyBatch(batch, say)
+  verifyProducerFields(batch, report)
+  if (count === 0) verifyEmptyBatch(batch, report)
   const epoch = batch.partitionLeaderEpoch
-  if (epoch === -1) say('L14-no-epoch', 'a batch has no leader epoch')
+  if (epoch === -1) report('L14-no-epoch', 'a batch has no leader epoch')
 }
 
-function verifyProducerFields(batch: RecordBatch, say: Say): void {
+function verifyProducerFields(batch: RecordBatch, report: ReportFinding): void {
   const { producerId, producerEpoch, baseSequence, isControl, isTransactional } = batch
   const fields = `producer id ${producerId}, epoch ${producerEpoch}, sequence ${baseSequence}`
   const hasId = producerId >= 0n
@@ -125,15 +129,18 @@ function verifyProducerFields(batch: RecordBatch, say: Say): void {
   // Kafka's coordinators write sequence 0.
   const isUnknown = producerId < -1n || producerEpoch < -1 || baseSequence < -1
   if (isUnknown || (hasId && producerEpoch < 0)) {
-    say('L15-producer-fields', `${fields} contradict each other`)
+    report('L15-producer-fields', `${fields} contradict each other`)
   } else if (hasId && baseSequence >= 0 === isControl) {
-    say('L15-producer-fields', `${fields} contradict each other${isControl ? ' in a marker' : ''}`)
+    report(
+      'L15-producer-fields',
+      `${fields} contradict each other${isControl ? ' in a marker' : ''}`,
+    )
   }
   if (isTransactional && !hasId)
-    say('L15-producer-fields', 'a transactional batch has no producer id')
+    report('L15-producer-fields', 'a transactional batch has no producer id')
 }
 
-function verifyEmptyBatch(batch: RecordBatch, say: Say): void {
+function verifyEmptyBatch(batch: RecordBatch, report: ReportFinding): void {
   const odd =
     batch.sizeInBytes !== RECORD_BATCH_OVERHEAD
       ? `has ${batch.sizeInBytes} bytes`
@@ -144,7 +151,7 @@ function verifyEmptyBatch(batch: RecordBatch, say: Say): void {
           : batch.baseTimestamp !== NO_TIMESTAMP
             ? `has base timestamp ${batch.baseTimestamp}`
             : undefined
-  if (odd !== undefined) say('L20-empty-batch', `a batch without records ${odd}`)
+  if (odd !== undefined) report('L20-empty-batch', `a batch without records ${odd}`)
 }
 
 /** Checks a control batch, which must have all its bytes. Its records are few and small. */
@@ -154,10 +161,10 @@ export function verifyControlBatch(
   reporter: FindingReporter,
   isOfNewerKafka: boolean,
 ): void {
-  const say = sayOf(batch, file, reporter)
-  const sayUnknown = unknownOf(say, isOfNewerKafka)
+  const report = findingReporterFor(batch, file, reporter)
+  const reportUnknown = unknownValueReporter(report, isOfNewerKafka)
   if (batch instanceof RecordBatch && batch.compressionId !== 0) {
-    say('L18-control-batch', 'a control batch is compressed')
+    report('L18-control-batch', 'a control batch is compressed')
     return
   }
   try {
@@ -167,20 +174,20 @@ export function verifyControlBatch(
       const type = readControlRecordType(record.key, batch.place)
       const version = record.key?.readInt16BE(0) ?? 0
       if (type === 'UNKNOWN' || version !== 0) {
-        sayUnknown('L18-control-batch', `a control record has type ${type}, version ${version}`)
+        reportUnknown('L18-control-batch', `a control record has type ${type}, version ${version}`)
       } else if (
         batch.hasProducerId &&
         readEndTransactionMarker(record, batch.place) === undefined
       ) {
-        say('L18-control-batch', `a control batch with a producer id holds ${type}`)
+        report('L18-control-batch', `a control batch with a producer id holds ${type}`)
       }
     }
     if (batch.hasProducerId && records > 1) {
-      say('L18-control-batch', `a transaction marker has ${records} records`)
+      report('L18-control-batch', `a transaction marker has ${records} records`)
     }
   } catch (error) {
     if (!isDataError(error)) throw error
-    say('L18-control-batch', error.message)
+    report('L18-control-batch', error.message)
   }
 }
 
@@ -189,20 +196,20 @@ export function verifyControlBatch(
  * number of records.
  */
 export function verifyRecords(batch: Batch, file: string, reporter: FindingReporter): number {
-  const say = sayOf(batch, file, reporter)
+  const report = findingReporterFor(batch, file, reporter)
   if (batch.sizeInBytes > DEFAULT_MAX_DECOMPRESSED_BYTES) {
-    say('L11-not-decoded', `a batch of ${batch.sizeInBytes} bytes is too large to be decoded`)
+    report('L11-not-decoded', `a batch of ${batch.sizeInBytes} bytes is too large to be decoded`)
     return batch.count ?? 0
   }
   try {
-    if (batch instanceof RecordBatch) return verifyV2Records(batch, say)
-    return verifyLegacyRecords(batch, say)
+    if (batch instanceof RecordBatch) return verifyV2Records(batch, report)
+    return verifyLegacyRecords(batch, report)
   } catch (error) {
     if (!isDataError(error)) throw error
-    if (error instanceof DecompressedTooLargeError) say('L11-not-decoded', error.message)
-    else if (error instanceof CompressionFailedError) say('L11-decompression', error.message)
-    else if (isWrapper(batch)) say('L21-inner-message', error.message)
-    else say('L10-malformed-record', error.message)
+    if (error instanceof DecompressedTooLargeError) report('L11-not-decoded', error.message)
+    else if (error instanceof CompressionFailedError) report('L11-decompression', error.message)
+    else if (isWrapper(batch)) report('L21-inner-message', error.message)
+    else report('L10-malformed-record', error.message)
     return batch.count ?? 0
   }
 }
@@ -211,7 +218,7 @@ function isWrapper(batch: Batch): boolean {
   return batch instanceof LegacyBatch && batch.isCompressed
 }
 
-function verifyV2Records(batch: RecordBatch, say: Say): number {
+function verifyV2Records(batch: RecordBatch, report: ReportFinding): number {
   if (batch.compressionId >= COMPRESSION_TYPES.length) return batch.count // said by its header
   const { count, lastOffsetDelta, baseTimestamp } = batch
   const isWhole = count === lastOffsetDelta + 1
@@ -222,7 +229,7 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
   while (cursor.next()) {
     const delta = cursor.offsetDelta
     if (delta <= last || delta > lastOffsetDelta) {
-      say(
+      report(
         'L9-record-offset',
         `record ${index} has offset delta ${delta}, but it must be above ${last} and at most ${lastOffsetDelta}`,
       )
@@ -231,7 +238,7 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
     const timestampDelta = cursor.bigTimestampDelta ?? BigInt(cursor.timestampDelta)
     const timestamp = BigInt.asIntN(64, baseTimestamp + timestampDelta)
     if (index === 0 && isWhole && timestampDelta !== 0n && !batch.hasDeleteHorizon) {
-      say(
+      report(
         'L12-timestamp',
         `the batch's base timestamp is ${baseTimestamp}, but its first record has ${timestamp}`,
       )
@@ -240,7 +247,7 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
     index++
   }
   if (max !== undefined && batch.timestampType === 'CreateTime' && max !== batch.maxTimestamp) {
-    say(
+    report(
       'L12-timestamp',
       `the largest timestamp of the records is ${max}, but the batch header has ${batch.maxTimestamp}`,
     )
@@ -248,26 +255,26 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
   return index
 }
 
-function verifyLegacyRecords(batch: Batch, say: Say): number {
+function verifyLegacyRecords(batch: Batch, report: ReportFinding): number {
   if (!(batch instanceof LegacyBatch)) return 0
   if (legacyCodec(batch) >= COMPRESSION_TYPES.length - 1) return 1
   try {
     batch.ensureInnerValid()
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
-    say('L21-inner-message', error.message)
+    report('L21-inner-message', error.message)
   }
   let records = 0
   let last = -1n
   for (const record of batch.records()) {
     if (record.offset <= last) {
-      say('L21-inner-message', `message ${records} has offset ${record.offset}, after ${last}`)
+      report('L21-inner-message', `message ${records} has offset ${record.offset}, after ${last}`)
     }
     last = record.offset
     records++
   }
   if (batch.isCompressed && last !== batch.lastOffset) {
-    say(
+    report(
       'L21-inner-message',
       `the last inner message has offset ${last}, but its wrapper has ${batch.lastOffset}`,
     )

@@ -7,7 +7,7 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
-import { believedHeaders } from './believed-headers.ts'
+import { uncheckedHeaders } from './believed-headers.ts'
 import { endOfSegmentAt } from './segment-end.ts'
 
 const MAX_PROBED_BATCHES = 1000
@@ -81,7 +81,7 @@ export function endsWithAddedMarker(fs: FileSystem, dir: string, base: bigint): 
 export function isRewrittenSegment(fs: FileSystem, dir: string, base: bigint): boolean {
   const probe = (): boolean => {
     let [nextOffset, batches] = [base, 0]
-    for (const batch of believedHeaders(fs, join(dir, logFileName(base)))) {
+    for (const batch of uncheckedHeaders(fs, join(dir, logFileName(base)))) {
       const { count, lastOffset, deleteHorizonMs } = batch
       if (deleteHorizonMs !== undefined) return true
       if (count !== undefined && count <= Number(lastOffset - nextOffset)) return true

@@ -19,7 +19,7 @@ import {
 } from '../../storage/index.ts'
 import { PartitionWalk, type PartitionWalkOptions } from './partition-walk.ts'
 
-export interface TimeSearch {
+export interface TimeSearchResult {
   /** The first intact record at or after the time; undefined if there is none. */
   readonly found: (TimestampOffset & { readonly leaderEpoch: number }) | undefined
   /**
@@ -42,7 +42,7 @@ export function searchTime(
   context: SegmentContext,
   timestamp: bigint,
   range: Pick<PartitionWalkOptions, 'startOffset' | 'bases' | 'fromSegment' | 'toSegment'>,
-): TimeSearch {
+): TimeSearchResult {
   const { startOffset } = range
   const walk = new PartitionWalk(context, {
     ...range,
@@ -56,9 +56,9 @@ export function searchTime(
       return bestEffort(() => olderBelow(segment, timestamp)) ?? segment.baseOffset
     },
   })
-  let damage: TimeSearch['damage']
-  const gaps: TimeSearch['gaps'][number][] = []
-  let suspected: TimeSearch['damage']
+  let damage: TimeSearchResult['damage']
+  const gaps: TimeSearchResult['gaps'][number][] = []
+  let suspected: TimeSearchResult['damage']
   for (const event of walk) {
     if (event.kind === 'gap' && event.to > startOffset) gaps.push(event)
     if (event.kind === 'damage') suspected = { error: event.error, offset: walk.wantedOffset }
@@ -122,16 +122,16 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
     before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
   // This loop usually passes the batch of the last entry, which saves reading that part again to
   // confirm it.
-  let hasMetLast = false
+  let hasSeenLast = false
   for (const batch of headersFrom(segment, walk, from)) {
-    hasMetLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
+    hasSeenLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
     if (batch.maxTimestamp >= timestamp && walk.isIntact(batch)) {
       if (batch.lastOffset < below) below = from
       break
     }
     if (batch.lastOffset + 1n >= below && batch.lastOffset <= (next?.offset ?? MAX_INT64)) break
   }
-  return last === undefined || hasMetLast || isConfirmed(segment, walk, last) ? below : baseOffset
+  return last === undefined || hasSeenLast || isConfirmed(segment, walk, last) ? below : baseOffset
 }
 
 /** Whether the batch that an entry of the time index points to has the entry's timestamp. */

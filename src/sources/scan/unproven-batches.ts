@@ -42,12 +42,12 @@ interface FoundRecord {
 /** The number of bytes of a range that are searched. The rest is left out, to bound the memory. */
 const MAX_BYTES = 64 * 1024 * 1024
 /** The size of a record without a key, a value and headers. */
-const LEAST_RECORD_BYTES = 7
+const MIN_RECORD_BYTES = 7
 /**
  * The charge to the search budget for a candidate that turns out to be no record, in addition to
  * its length. Trying it takes as long as reading this many bytes.
  */
-const TRIAL_BYTES = 1024
+const FAILED_CANDIDATE_BYTES = 1024
 
 /**
  * Yields the records of uncompressed batches of magic 2 from bytes whose checksum is wrong or
@@ -98,7 +98,7 @@ function recordsAfter(
       at = record.end
       continue
     }
-    if (length !== undefined) budget.bytes -= TRIAL_BYTES + length
+    if (length !== undefined) budget.bytes -= FAILED_CANDIDATE_BYTES + length
     at++
   }
   return { records, next: budget.bytes > 0 ? at : range.length }
@@ -136,7 +136,7 @@ function lengthAt(range: Buffer, at: number): number | undefined {
   if (first === 0 || (first & 1) === 1) return undefined
   const length = decodeVarint(range, at, range.length)
   if (length === undefined || range[length.next] !== 0) return undefined
-  const isPossible = length.value >= LEAST_RECORD_BYTES - 1 && length.value <= range.length - at
+  const isPossible = length.value >= MIN_RECORD_BYTES - 1 && length.value <= range.length - at
   return isPossible ? length.value : undefined
 }
 

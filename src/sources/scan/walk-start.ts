@@ -48,7 +48,7 @@ export interface StartSearch {
    * Whether the segment is read over a network, so that little may be fetched just to confirm
    * offsets.
    */
-  readonly takesRequests: boolean
+  readonly isRemote: boolean
 }
 
 /**
@@ -81,7 +81,7 @@ export function findWalkStart(segment: LogSegment, search: StartSearch): WalkSta
  * Returns the position of the first intact batch that begins at or after the byte `from` and before
  * `to`; undefined if there is none. It needs no index. The log ends at `end`.
  */
-export function findStart(
+export function findBatchStart(
   file: OpenFile,
   baseOffset: bigint | undefined,
   { from, to, end }: Readonly<Record<'from' | 'to' | 'end', number>>,
@@ -100,9 +100,9 @@ export function findStart(
 function startByHeaders(
   segment: LogSegment,
   position: number,
-  { sought, takesRequests }: StartSearch,
+  { sought, isRemote }: StartSearch,
 ): WalkStart | undefined {
-  const start = Math.min(position, indexedBefore(segment, sought, takesRequests ? 1 : ENTRIES_BACK))
+  const start = Math.min(position, indexedBefore(segment, sought, isRemote ? 1 : ENTRIES_BACK))
   using walk = openWalk(segment.file, { read: 'headers', start, end: segment.size })
   let nextOffset: bigint | undefined
   let isInOrder = true
@@ -126,7 +126,7 @@ function startByHeaders(
   // After a gap the walk's own check would fetch many headers. For a remote segment, the index or
   // the next header is enough to confirm the offset.
   const isConfirmed =
-    takesRequests &&
+    isRemote &&
     (nextOffset === undefined || (walk.advance() && claimOf(walk.batch).baseOffset > lastOffset))
   return { position, nextOffset: isConfirmed ? lowest(baseOffset, sought) : nextOffset }
 }

@@ -2,8 +2,8 @@ import { basename, dirname, join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { formatUuid, isReservedUuid, parseUuid } from '../../base/bytes/uuid.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
-import { rightFolderName } from '../../internal-topics/folder-name.ts'
-import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { correctedDirName } from '../../internal-topics/folder-name.ts'
+import { BOOTSTRAP_NAME, METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import {
   checkpointedName,
   corruptionOf,
@@ -12,23 +12,23 @@ import {
   META_PROPERTIES_NAME,
   type MetaProperties,
   parseInt32,
-  parsePartitionFolder,
-  readRootCheckpoint,
+  parsePartitionDir,
+  readLogDirCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   readProperties,
 } from '../../storage/index.ts'
 import { checkBootstrap, checkMetadataFiles } from './metadata-files.ts'
-import { checkMetadataLog, loadMetadata, topicsOf } from './metadata-log.ts'
-import type { PlacedRoot } from './placement.ts'
+import { checkMetadataLog, loadMetadata, knownTopicsOf } from './metadata-log.ts'
+import type { PlacedLogDir } from './placement.ts'
 import { tryLoading } from './trial.ts'
-import { type FindingReporter, reportDenied } from '../finding.ts'
+import { type FindingReporter, reportIfUnreadable } from '../finding.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { isOfZooKeeper, type MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
-import { checkTopicConfigs } from './metadata-configs.ts'
+import { usesZooKeeper, type MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
+import { checkMetadataTopicConfigs } from './metadata-configs.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 
 /**
  * Checks what would keep a broker from starting on a log directory, apart from the contents of its
@@ -61,20 +61,20 @@ export function metaProblem(meta: MetaProperties, isKraft: boolean): string | un
   return isReservedUuid(id) ? `Invalid reserved directory ID ${directoryId}` : undefined
 }
 
-export function hasPartitions(fs: FileSystem, root: string): boolean {
-  return partitionFoldersIn(fs, root).length > 0
+export function hasPartitions(fs: FileSystem, logDir: string): boolean {
+  return partitionDirsIn(fs, logDir).length > 0
 }
 
 /** The ids in the `meta.properties` of a log directory. */
-export interface Identity {
+export interface NodeIdentity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
 }
 
 /** Returns the valid ids that can still be read from a `meta.properties` which may be damaged. */
-export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
-  const path = join(root, META_PROPERTIES_NAME)
+export function readableIdsOf(fs: FileSystem, logDir: string): Partial<NodeIdentity> {
+  const path = join(logDir, META_PROPERTIES_NAME)
   if (!fs.exists(path) || corruptionOf(fs, path, readProperties) !== undefined) return {}
   const properties = readProperties(fs, path)
   const nodeId = parseInt32(properties.get('node.id') ?? properties.get('broker.id') ?? '')
@@ -108,13 +108,16 @@ export function modeHint(mode: MetadataMode, forKraft: Advice): Advice {
  */
 export function idsHint(
   fs: FileSystem,
-  root: string,
-  { nodeId, clusterId }: { readonly [K in keyof Identity]?: Identity[K] | undefined } = namedIds(
+  logDir: string,
+  {
+    nodeId,
+    clusterId,
+  }: { readonly [K in keyof NodeIdentity]?: NodeIdentity[K] | undefined } = readableIdsOf(
     fs,
-    root,
+    logDir,
   ),
 ): Advice {
-  if (!hasPartitions(fs, root))
+  if (!hasPartitions(fs, logDir))
     return advice`create the file with the lines version=1, node.id=N and cluster.id=ID, as in another log directory of the node`
   const missing = [
     nodeId === undefined && { flag: ['--node-id', 'N'], source: 'server.properties has node.id' },
@@ -123,7 +126,7 @@ export function idsHint(
       source: 'you can find cluster.id in the meta.properties of another log directory or node',
     },
   ].filter((each) => each !== false)
-  const command = kafkats('reindex', { dirs: [root], flags: missing.flatMap(({ flag }) => flag) })
+  const command = kafkats('reindex', { dirs: [logDir], flags: missing.flatMap(({ flag }) => flag) })
   const sources = missing.map(({ source }) => source).join(', and ')
   return advice`${command} rebuilds it${sources === '' ? ', with the ids that the file still has' : `; ${sources}`}`
 }
@@ -137,30 +140,30 @@ export function idsHint(
  */
 export function checkClusterFiles(
   fs: FileSystem,
-  root: Pick<PlacedRoot, 'dir' | 'meta' | 'metadata'>,
+  logDir: Pick<PlacedLogDir, 'dir' | 'meta' | 'metadata'>,
   reporter: FindingReporter,
 ): void {
   try {
-    checkUntilFailedRead(fs, root, reporter)
+    checkUntilFailedRead(fs, logDir, reporter)
   } catch (error) {
-    if (!reportDenied(reporter, root.dir, error)) throw error
+    if (!reportIfUnreadable(reporter, logDir.dir, error)) throw error
   }
 }
 
 function checkUntilFailedRead(
   fs: FileSystem,
-  root: Pick<PlacedRoot, 'dir' | 'meta' | 'metadata'>,
+  logDir: Pick<PlacedLogDir, 'dir' | 'meta' | 'metadata'>,
   reporter: FindingReporter,
 ): void {
-  const { dir } = root
-  if (root.metadata === undefined && isOfZooKeeper(fs, dir)) return
-  const metadata = join(dir, METADATA_FOLDER)
+  const { dir } = logDir
+  if (logDir.metadata === undefined && usesZooKeeper(fs, dir)) return
+  const metadata = join(dir, METADATA_DIR_NAME)
   const quorumState = join(metadata, QUORUM_STATE_NAME)
   try {
     if (fs.exists(quorumState)) readQuorumState(fs, quorumState)
   } catch (error) {
     if (!isDataError(error)) throw error
-    if (!reportDenied(reporter, quorumState, error)) {
+    if (!reportIfUnreadable(reporter, quorumState, error)) {
       reporter.report(
         'K16-quorum-state',
         { file: quorumState },
@@ -168,11 +171,11 @@ function checkUntilFailedRead(
       )
     }
   }
-  if (root.metadata !== undefined) {
+  if (logDir.metadata !== undefined) {
     checkMetadataFiles(fs, metadata, reporter)
-    const node = { dir, nodeId: root.meta?.nodeId }
-    checkMetadataLog(fs, root.metadata, node, reporter)
-    checkTopicConfigs(root.metadata, node, reporter)
+    const node = { dir, nodeId: logDir.meta?.nodeId }
+    checkMetadataLog(fs, logDir.metadata, node, reporter)
+    checkMetadataTopicConfigs(logDir.metadata, node, reporter)
   }
   checkBootstrap(fs, join(dir, BOOTSTRAP_NAME), reporter)
 }
@@ -187,16 +190,21 @@ function checkUntilFailedRead(
  * @param withoutId the directories among them that have no topic id, and may therefore belong to a
  * backup or to another cluster
  */
-export function checkTwins(
-  folders: readonly string[],
+export function checkDuplicatePartitions(
+  partitionDirs: readonly string[],
   reporter: FindingReporter,
   withoutId: ReadonlySet<string> = new Set(),
 ): void {
   const known = new Map<string, string>()
-  for (const path of folders) {
-    const folder = parsePartitionFolder(basename(path))
-    if (folder === undefined || folder.suffix === '-delete' || folder.suffix === '-stray') continue
-    const { topic, partition, suffix = '' } = folder
+  for (const path of partitionDirs) {
+    const parsedName = parsePartitionDir(basename(path))
+    if (
+      parsedName === undefined ||
+      parsedName.suffix === '-delete' ||
+      parsedName.suffix === '-stray'
+    )
+      continue
+    const { topic, partition, suffix = '' } = parsedName
     const name = `${topic}-${partition}`
     // A future replica is in another log directory until it takes the place of the current one.
     const keys =
@@ -222,29 +230,29 @@ export function checkTwins(
  */
 export function sharedIdHint(
   fs: FileSystem,
-  folders: readonly string[],
+  partitionDirs: readonly string[],
   topicId: string,
 ): Advice | string {
-  const roots = [...new Set(folders.map((dir) => dirname(dir)))].sort()
-  const [root = ''] = roots
-  const metadata = loadMetadata(fs, root)
-  for (const dir of folders) {
-    const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
+  const logDirs = [...new Set(partitionDirs.map((dir) => dirname(dir)))].sort()
+  const [logDir = ''] = logDirs
+  const metadata = loadMetadata(fs, logDir)
+  for (const dir of partitionDirs) {
+    const right = metadata && correctedDirName(basename(dir), topicId, knownTopicsOf(metadata))
     if (right !== undefined)
       return `${dir} holds the records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
   }
-  if (folders.some((dir) => losesRecords(fs, dir))) {
-    return advice`one of them is a copy, and valid records follow damage: ${kafkats('recover', { dirs: roots, flags: ['--salvage', 'DIR'] })} copies them, and "adopt" gives each copy an id of its own`
+  if (partitionDirs.some((dir) => losesRecords(fs, dir))) {
+    return advice`one of them is a copy, and valid records follow damage: ${kafkats('recover', { dirs: logDirs, flags: ['--salvage', 'DIR'] })} copies them, and "adopt" gives each copy an id of its own`
   }
-  return roots.length === 1 && fs.exists(join(root, METADATA_FOLDER))
-    ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
-    : `one of them is a copy: ${adoptNodeCommand(fs, roots)} makes a log directory in which each has an id of its own`
+  return logDirs.length === 1 && fs.exists(join(logDir, METADATA_DIR_NAME))
+    ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(logDir)}" then takes them back with a topic id of their own`
+    : `one of them is a copy: ${adoptNodeCommand(fs, logDirs)} makes a log directory in which each has an id of its own`
 }
 
 /** Whether recovery would remove valid records of a partition. */
 function losesRecords(fs: FileSystem, dir: string): boolean {
   const offsetIn = (checkpoint: string): bigint | undefined =>
-    readRootCheckpoint(fs, dirname(dir), checkpoint).get(checkpointedName(basename(dir)))
+    readLogDirCheckpoint(fs, dirname(dir), checkpoint).get(checkpointedName(basename(dir)))
   const trial = tryLoading(fs, dir, {
     cleanShutdown: false,
     recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),

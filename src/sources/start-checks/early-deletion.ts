@@ -10,10 +10,10 @@ import {
   type FileSystem,
   isFolder,
   type Log,
-  parsePartitionFolder,
+  parsePartitionDir,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { type SettingsLookup, type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import { retentionByTime } from './expiry.ts'
@@ -40,7 +40,7 @@ export interface EarlyDeletion {
 export function earlyDeletion(fs: FileSystem, dir: string, log: Log): EarlyDeletion | undefined {
   const now = BigInt(Date.now())
   const { configs } = settingsOf(fs, dir)
-  const isInternal = parsePartitionFolder(basename(resolve(dir)))?.topic.startsWith('__') === true
+  const isInternal = parsePartitionDir(basename(resolve(dir)))?.topic.startsWith('__') === true
   const config = retentionByTime(configs)
   if (config === undefined || (isInternal && configs.get('cleanup.policy').origin !== 'topic'))
     return undefined
@@ -69,13 +69,13 @@ export function earlyDeletion(fs: FileSystem, dir: string, log: Log): EarlyDelet
  * Caches the most recently read topic settings for each file system. After a crash, thousands of
  * partitions are checked against the same metadata log.
  */
-const READ = new WeakMap<
+const SETTINGS_CACHE = new WeakMap<
   FileSystem,
   { readonly state: string; readonly settings: SettingsLookup }
 >()
 
 function settingsOf(fs: FileSystem, dir: string): TopicSettings {
-  const metadata = resolve(dir, '..', METADATA_FOLDER)
+  const metadata = resolve(dir, '..', METADATA_DIR_NAME)
   let state: string
   try {
     state = isFolder(fs, metadata) ? `${metadata}\n${fingerprint(fs, metadata)}` : ''
@@ -84,8 +84,8 @@ function settingsOf(fs: FileSystem, dir: string): TopicSettings {
     if (!(error instanceof StorageIoError)) throw error
     state = ''
   }
-  let read = READ.get(fs)
+  let read = SETTINGS_CACHE.get(fs)
   if (state === '' || read?.state !== state)
-    READ.set(fs, (read = { state, settings: topicSettings(fs) }))
+    SETTINGS_CACHE.set(fs, (read = { state, settings: topicSettings(fs) }))
   return read.settings(dir)
 }

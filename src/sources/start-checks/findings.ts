@@ -6,27 +6,27 @@
 import { basename, dirname, join } from 'node:path'
 import {
   type FileSystem,
-  foreignName,
+  foreignNameError,
   FROM_REPLICA_HINT,
   logFileName,
 } from '../../storage/index.ts'
-import { METADATA_FOLDER, snapshotHint } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, snapshotHint } from '../../internal-topics/metadata/log.ts'
 import { remedyFor, rebuildOf } from './remedy.ts'
-import { namedIds } from './data-root.ts'
-import { heldBySnapshot } from './metadata-files.ts'
-import { isDamageHeld, loadMetadata, metadataCure } from './metadata-log.ts'
+import { readableIdsOf } from './data-root.ts'
+import { snapshotCoveredOffset } from './metadata-files.ts'
+import { isDamageCoveredBySnapshot, loadMetadata, metadataCure } from './metadata-log.ts'
 import { isUnknownBatch } from './newer-kafka.ts'
 import { kafkaException, type LoadState, type LoadTrial, tryLoading } from './trial.ts'
 import {
   FINDING_KINDS,
   type FindingCode,
   type FindingReporter,
-  type Instead,
+  type CureOverrides,
   isAtLeast,
   RECOVER,
   remedyOf,
 } from '../finding.ts'
-import { falseNames } from '../scan/false-names.ts'
+import { findMisnamedSegments } from '../scan/false-names.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 const UNKNOWN: LoadState = {
@@ -47,16 +47,16 @@ const UNKNOWN: LoadState = {
 export function verifyLoad(
   fileSystem: FileSystem,
   dir: string,
-  root: LoadState | undefined,
+  loadState: LoadState | undefined,
   reporter: FindingReporter,
   isOfNewerKafka = false,
-): Instead {
-  const state = root ?? UNKNOWN
+): CureOverrides {
+  const state = loadState ?? UNKNOWN
   const codes = [...reporter.takeCodes()]
   if (!codes.some((code) => mayMatter(code, state))) return {}
   reportFalseNames(fileSystem, dir, codes, reporter)
-  const stranger = foreignName(fileSystem, dir)
-  const foreign = stranger && adviceOf(stranger)
+  const foreignEntry = foreignNameError(fileSystem, dir)
+  const foreign = foreignEntry && adviceOf(foreignEntry)
   if (foreign !== undefined) return { recover: foreign, reindex: foreign }
   // There is no way to know what a newer broker does with a batch that kafkats does not know, so
   // that trial is discarded.
@@ -68,12 +68,13 @@ export function verifyLoad(
   // A broker does not recover a cleanly closed log at its next start, but `kafkats recover` does,
   // so both cases are tried.
   const recovered = state.cleanShutdown ? load({ ...state, cleanShutdown: false }) : trial
-  const instead = recovered === undefined ? {} : insteadOf(fileSystem, dir, { codes, recovered })
+  const overrides =
+    recovered === undefined ? {} : cureOverridesOf(fileSystem, dir, { codes, recovered })
   if (trial?.refusal !== undefined) {
     const { refusal } = trial
     const { file, position, offset } = refusal
     const isRecovered = recovered !== undefined && recovered.refusal === undefined
-    const repair = instead.recover ?? {
+    const repair = overrides.recover ?? {
       ...advice`${kafkats('recover', { dirs: [dir] })} repairs it`,
       by: 'recover' as const,
     }
@@ -94,7 +95,7 @@ export function verifyLoad(
   }
   if (recovered === undefined) return {}
   reportLoss(dir, recovered, reporter)
-  if (trial?.refusal !== undefined || recovered.refusal !== undefined) return instead
+  if (trial?.refusal !== undefined || recovered.refusal !== undefined) return overrides
   const end = trial?.logEndOffset ?? recovered.logEndOffset
   if (end < recovered.logEndOffset) {
     reporter.report(
@@ -103,7 +104,7 @@ export function verifyLoad(
       `the index is wrong, and a broker would trust it: the broker would end the log at offset ${end}, hide offsets ${end} to ${recovered.logEndOffset - 1n}, and overwrite them with new records`,
     )
   }
-  return instead
+  return overrides
 }
 
 /**
@@ -117,7 +118,7 @@ function reportFalseNames(
   reporter: FindingReporter,
 ): void {
   if (!codes.includes('L5-offset-below-base') && !codes.includes('N1-segments-overlap')) return
-  for (const [name, right] of falseNames(fs, dir)) {
+  for (const [name, right] of findMisnamedSegments(fs, dir)) {
     reporter.report(
       'N7-segment-name',
       { file: join(dir, logFileName(name)), offset: right },
@@ -127,12 +128,12 @@ function reportFalseNames(
   }
 }
 
-function insteadOf(
+function cureOverridesOf(
   fs: FileSystem,
   dir: string,
   { codes, recovered }: { readonly codes: readonly FindingCode[]; readonly recovered: LoadTrial },
-): Instead {
-  if (basename(dir) === METADATA_FOLDER) return insteadOfMetadata(fs, dir, recovered)
+): CureOverrides {
+  if (basename(dir) === METADATA_DIR_NAME) return metadataCureOverrides(fs, dir, recovered)
   if (recovered.refusal !== undefined) {
     const rebuild = rebuildOf(fs, recovered.refusal, dir)
     if (rebuild === undefined) {
@@ -156,12 +157,13 @@ function insteadOf(
  * Returns the replacement cures for the metadata log. The other controllers have replicas of it,
  * and its snapshots contain the records that precede them.
  */
-function insteadOfMetadata(fs: FileSystem, dir: string, recovered: LoadTrial): Instead {
-  const held = heldBySnapshot(fs, dir)
-  if (held !== undefined && isDamageHeld(fs, dir, held)) return { replica: snapshotHint(dir, held) }
-  const root = dirname(dir)
-  const { voters = [] } = loadMetadata(fs, root) ?? {}
-  const cure = { hint: metadataCure(fs, root, voters, namedIds(fs, root).nodeId) }
+function metadataCureOverrides(fs: FileSystem, dir: string, recovered: LoadTrial): CureOverrides {
+  const snapshotEnd = snapshotCoveredOffset(fs, dir)
+  if (snapshotEnd !== undefined && isDamageCoveredBySnapshot(fs, dir, snapshotEnd))
+    return { replica: snapshotHint(dir, snapshotEnd) }
+  const loadState = dirname(dir)
+  const { voters = [] } = loadMetadata(fs, loadState) ?? {}
+  const cure = { hint: metadataCure(fs, loadState, voters, readableIdsOf(fs, loadState).nodeId) }
   const isLossy = recovered.refusal !== undefined || recovered.lost.records > 0
   return { replica: cure, ...(isLossy && { recover: cure, reindex: cure }) }
 }

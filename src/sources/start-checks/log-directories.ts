@@ -1,12 +1,12 @@
 import { join, resolve } from 'node:path'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { type FileSystem, META_PROPERTIES_NAME, type MetaProperties } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
-import { type Identity, idsHint, namedIds, modeHint } from './data-root.ts'
+import { type NodeIdentity, idsHint, readableIdsOf, modeHint } from './data-root.ts'
 import {
   logDirectoryAt,
-  mayBeOfOneNode,
-  partitionFoldersIn,
+  mayBelongToSameNode,
+  partitionDirsIn,
 } from '../../internal-topics/placement/directories.ts'
 import { type MetadataMode, metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -26,20 +26,20 @@ import type { Advice } from '../../base/hint-parts.ts'
  */
 export function idsBeside(
   fs: FileSystem,
-  root: string,
-  roots: readonly string[],
-): readonly Partial<Identity>[] {
-  return rootsBeside(fs, root, roots).map((other) => namedIds(fs, other))
+  logDir: string,
+  logDirs: readonly string[],
+): readonly Partial<NodeIdentity>[] {
+  return logDirsBeside(fs, logDir, logDirs).map((other) => readableIdsOf(fs, other))
 }
 
 /**
  * Returns the id on which all directories that have one agree, or undefined if they disagree or
  * none has one.
  */
-export function commonId<K extends keyof Identity>(
-  named: readonly Partial<Identity>[],
+export function commonId<K extends keyof NodeIdentity>(
+  named: readonly Partial<NodeIdentity>[],
   key: K,
-): Identity[K] | undefined {
+): NodeIdentity[K] | undefined {
   const [id, ...others] = new Set(named.flatMap((each) => each[key] ?? []))
   return others.length === 0 ? id : undefined
 }
@@ -48,26 +48,26 @@ export function commonId<K extends keyof Identity>(
  * Returns the other log directories that may belong to the same node as `logDir`, because they have
  * no partition in common with it.
  */
-export function rootsBeside(
+export function logDirsBeside(
   fs: FileSystem,
-  root: string,
-  roots: readonly string[],
+  logDir: string,
+  logDirs: readonly string[],
 ): readonly string[] {
-  return roots.filter(
+  return logDirs.filter(
     (other) =>
-      resolve(other) !== resolve(root) &&
-      areOfOneNode([root, other].map((each) => partitionFoldersIn(fs, each))),
+      resolve(other) !== resolve(logDir) &&
+      areOfOneNode([logDir, other].map((each) => partitionDirsIn(fs, each))),
   )
 }
 
 /** Returns those of {@link logDirsBeside} whose `meta.properties` has the ids of the same node. */
-export function rootsOfNode(
+export function logDirsOfNode(
   fs: FileSystem,
-  root: string,
-  roots: readonly string[],
+  logDir: string,
+  logDirs: readonly string[],
 ): readonly string[] {
-  return rootsBeside(fs, root, roots).filter((other) =>
-    mayBeOfOneNode(logDirectoryAt(fs, root), logDirectoryAt(fs, other)),
+  return logDirsBeside(fs, logDir, logDirs).filter((other) =>
+    mayBelongToSameNode(logDirectoryAt(fs, logDir), logDirectoryAt(fs, other)),
   )
 }
 
@@ -77,10 +77,10 @@ export function rootsOfNode(
  */
 export function modeAmong(
   fs: FileSystem,
-  root: string,
-  roots: readonly string[] = [],
+  logDir: string,
+  logDirs: readonly string[] = [],
 ): MetadataMode {
-  return metadataModeOf(fs, root, { beside: rootsBeside(fs, root, roots) })
+  return metadataModeOf(fs, logDir, { beside: logDirsBeside(fs, logDir, logDirs) })
 }
 
 /**
@@ -88,8 +88,8 @@ export function modeAmong(
  * metadata log.
  * @param partitionDirs the names of the partition directories in each log directory
  */
-function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
-  const names = folders.flat()
+function areOfOneNode(partitionDirs: readonly (readonly string[])[]): boolean {
+  const names = partitionDirs.flat()
   return new Set(names).size === names.length
 }
 
@@ -98,26 +98,26 @@ function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
  *
  * @param logDirs all log directories that were named
  */
-export function identityHint(fs: FileSystem, root: string, roots: readonly string[]): Advice {
-  const beside = rootsBeside(fs, root, roots)
-  const all = [root, ...beside]
+export function identityHint(fs: FileSystem, logDir: string, logDirs: readonly string[]): Advice {
+  const beside = logDirsBeside(fs, logDir, logDirs)
+  const all = [logDir, ...beside]
   const command = kafkats('reindex', { dirs: all })
-  const named = beside.map((other) => namedIds(fs, other))
+  const named = beside.map((other) => readableIdsOf(fs, other))
   if (commonId(named, 'nodeId') !== undefined && commonId(named, 'clusterId') !== undefined) {
     return advice`${command} rebuilds it with the ids from the node's other log directories`
   }
-  const forKraft = all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
+  const forKraft = all.some((dir) => fs.exists(join(dir, METADATA_DIR_NAME)))
     ? advice`${command} rebuilds it from the metadata log, or says which ids it needs`
-    : idsHint(fs, root)
-  return modeHint(metadataModeOf(fs, root, { beside }), forKraft)
+    : idsHint(fs, logDir)
+  return modeHint(metadataModeOf(fs, logDir, { beside }), forKraft)
 }
 
 /** A log directory that was checked together with others of the same broker. */
-export interface CheckedRoot {
+export interface CheckedLogDir {
   readonly dir: string
   readonly meta: MetaProperties | undefined
   /** The names of the partition directories. */
-  readonly folders: readonly string[]
+  readonly partitionDirNames: readonly string[]
 }
 
 /**
@@ -126,11 +126,14 @@ export interface CheckedRoot {
  *
  * Kafka: MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
  */
-export function compareRoots(roots: readonly CheckedRoot[], reporter: FindingReporter): boolean {
-  const [first, ...others] = roots.filter(({ meta }) => meta !== undefined)
+export function compareLogDirs(
+  logDirs: readonly CheckedLogDir[],
+  reporter: FindingReporter,
+): boolean {
+  const [first, ...others] = logDirs.filter(({ meta }) => meta !== undefined)
   if (first === undefined) return true
   const directories = new Map([[first.meta?.directoryId, first.dir]])
-  const canBeOne = areOfOneNode(roots.map(({ folders }) => folders))
+  const canBeOne = areOfOneNode(logDirs.map(({ partitionDirNames }) => partitionDirNames))
   let isOneBroker = true
   for (const { dir, meta } of others) {
     const say = (message: string, cure: Advice | string): void => {
@@ -144,7 +147,7 @@ export function compareRoots(roots: readonly CheckedRoot[], reporter: FindingRep
       )
     }
     const same = (...flags: readonly string[]): Advice =>
-      advice`${kafkats('reindex', { dirs: roots.map((root) => root.dir), flags })} gives all of them this id`
+      advice`${kafkats('reindex', { dirs: logDirs.map((logDir) => logDir.dir), flags })} gives all of them this id`
     const { clusterId, nodeId, directoryId } = meta ?? {}
     if (clusterId !== first.meta?.clusterId) {
       say(

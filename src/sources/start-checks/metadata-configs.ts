@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { TOPIC_CONFIGS, topicConfigsAt } from '../../internal-topics/configs/topic-config-table.ts'
 import { type ConfigKey, parseConfigValue } from '../../internal-topics/configs/type.ts'
@@ -21,7 +21,7 @@ const THROUGH_CONTROLLERS =
  *
  * Kafka: LogManager.fetchTopicConfigOverrides, LogConfig.fromProps
  */
-export function checkTopicConfigs(
+export function checkMetadataTopicConfigs(
   metadata: LoadedMetadata,
   { dir, nodeId }: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
@@ -29,7 +29,7 @@ export function checkTopicConfigs(
   const { state, topics, failure, newer } = metadata
   if (failure !== undefined) return
   const current = topicConfigsAt(metadataLevel(state.features))
-  const place = { file: join(dir, METADATA_FOLDER) }
+  const place = { file: join(dir, METADATA_DIR_NAME) }
   const isAlone = nodesIn(metadata).length === 1
   for (const [topic, configs] of state.topicConfigs) {
     const partitions = [...(topics.get(topic)?.partitions.values() ?? [])]

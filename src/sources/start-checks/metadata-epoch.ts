@@ -2,15 +2,15 @@
 import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   type MetadataLog,
   readMetadataLog,
 } from '../../internal-topics/metadata/log.ts'
 import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
-import { stateOf } from '../losses/replica-facts.ts'
+import { parsePartitionDir, topicIdIn } from '../../storage/index.ts'
+import { partitionStateOf } from '../losses/replica-facts.ts'
 import { fingerprint } from './fingerprint.ts'
 import { isOfNewerKafka } from './newer-kafka.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
@@ -25,8 +25,9 @@ export function findEpochAboveMetadata(
   epoch: number,
 ): { readonly message: string; readonly hint: string } | undefined {
   const dir = resolve(log.dir)
-  if (epoch <= 0 || epoch <= (stateOf({ ...log, dir })?.leaderEpoch ?? epoch)) return undefined
-  const { topic = '', partition = -1 } = parsePartitionFolder(basename(dir)) ?? {}
+  if (epoch <= 0 || epoch <= (partitionStateOf({ ...log, dir })?.leaderEpoch ?? epoch))
+    return undefined
+  const { topic = '', partition = -1 } = parsePartitionDir(basename(dir)) ?? {}
   const layout = log.node?.withClusterFor(topic)
   const {
     voters = [],
@@ -46,7 +47,7 @@ export function findEpochAboveMetadata(
   }
 }
 
-const READ = new WeakMap<
+const METADATA_CACHE = new WeakMap<
   NodeLayout,
   { readonly files: string; readonly log: MetadataLog | undefined }
 >()
@@ -58,8 +59,8 @@ const READ = new WeakMap<
 function currentMetadata(layout: NodeLayout): MetadataLog | undefined {
   const { fs, metadataDir } = layout
   if (metadataDir === undefined) return undefined
-  const files = fingerprint(fs, join(metadataDir, METADATA_FOLDER))
-  if (READ.get(layout)?.files !== files)
-    READ.set(layout, { files, log: ifIntact(() => readMetadataLog(fs, metadataDir)) })
-  return READ.get(layout)?.log
+  const files = fingerprint(fs, join(metadataDir, METADATA_DIR_NAME))
+  if (METADATA_CACHE.get(layout)?.files !== files)
+    METADATA_CACHE.set(layout, { files, log: ifIntact(() => readMetadataLog(fs, metadataDir)) })
+  return METADATA_CACHE.get(layout)?.log
 }

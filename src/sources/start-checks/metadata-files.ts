@@ -8,7 +8,7 @@ import type { KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { bestEffort, isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
-import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
 import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
@@ -20,7 +20,7 @@ import {
 import {
   BatchScanner,
   type FileSystem,
-  isOfMacOs,
+  isAppleDoubleName,
   KRAFT_SNAPSHOT_SUFFIX,
   logFileName,
   PARTITION_METADATA_NAME,
@@ -40,7 +40,7 @@ export function checkMetadataFiles(fs: FileSystem, dir: string, reporter: Findin
   let macOsFiles = 0
   for (const name of fs.list(dir)) {
     if (!isSnapshotName(name) || parseSnapshotName(name) !== undefined) continue
-    if (isOfMacOs(name)) {
+    if (isAppleDoubleName(name)) {
       macOsFiles++
       continue
     }
@@ -98,7 +98,7 @@ export function soundSnapshots(fs: FileSystem, dir: string): readonly SnapshotFi
 }
 
 export function isSoundSnapshot(fs: FileSystem, path: string): boolean {
-  const { failure, hasFooter } = readRecords(fs, path, { checksums: true })
+  const { failure, hasFooter } = readMetadataFile(fs, path, { checksums: true })
   return failure === undefined && hasFooter
 }
 
@@ -122,9 +122,9 @@ export function lacksStart(fs: FileSystem, dir: string): boolean {
  * Kafka: SnapshotFileReader, MetadataLoader
  */
 function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter): void {
-  const records = readRecords(fs, path, { checksums: true })
+  const records = readMetadataFile(fs, path, { checksums: true })
   const { hasFooter, failure } = records
-  const why = problemWith(records)
+  const why = snapshotProblem(records)
   if (why !== undefined) {
     reporter.report(
       'K20-metadata-snapshot',
@@ -144,7 +144,7 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
 
 /** Checks a snapshot that was copied out of the directory of its metadata log. */
 export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: FindingReporter): void {
-  const { replay, hasFooter, failure } = readRecords(fs, file, { checksums: true })
+  const { replay, hasFooter, failure } = readMetadataFile(fs, file, { checksums: true })
   const newer = newerKafkaOf(replay)
   if (newer !== undefined) reportNewerKafka(newer, file, reporter)
   const hint = 'copy the file again, or take the snapshot of another node'
@@ -161,7 +161,7 @@ export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: Findin
 }
 
 /** Returns the reason why a broker cannot use a snapshot, or undefined if it can. */
-export function problemWith(snapshot: MetadataRecords): string | undefined {
+export function snapshotProblem(snapshot: MetadataRecords): string | undefined {
   const { replay, hasHeader, hasFooter, failure } = snapshot
   if (failure !== undefined) return failure.message
   if (replay.refusal !== undefined) return replay.refusal.message
@@ -179,7 +179,7 @@ export function problemWith(snapshot: MetadataRecords): string | undefined {
  */
 export function checkBootstrap(fs: FileSystem, path: string, reporter: FindingReporter): void {
   if (!fs.exists(path)) return
-  const { replay, failure } = readRecords(fs, path, { checksums: false })
+  const { replay, failure } = readMetadataFile(fs, path, { checksums: false })
   if (failure === undefined && replay.state.features.has(METADATA_VERSION_FEATURE)) return
   reporter.report(
     'K17-bootstrap',
@@ -195,14 +195,14 @@ export function checkBootstrap(fs: FileSystem, path: string, reporter: FindingRe
  *
  * Kafka: KafkaMetadataLog, truncateToLatestSnapshot
  */
-export function heldBySnapshot(fs: FileSystem, dir: string): bigint | undefined {
-  return basename(dir) === METADATA_FOLDER ? soundSnapshots(fs, dir).at(-1)?.offset : undefined
+export function snapshotCoveredOffset(fs: FileSystem, dir: string): bigint | undefined {
+  return basename(dir) === METADATA_DIR_NAME ? soundSnapshots(fs, dir).at(-1)?.offset : undefined
 }
 
 function snapshotCure(fs: FileSystem, dir: string): Advice | string {
   const [newest, before] = snapshotsIn(fs, dir).toReversed()
   const isSound = before === undefined || isSoundSnapshot(fs, before.file)
-  return isSound && isSpare(fs, dir, before?.offset ?? 0n, newest?.offset ?? 0n)
+  return isSound && isSnapshotRedundant(fs, dir, before?.offset ?? 0n, newest?.offset ?? 0n)
     ? 'move the snapshot out of the directory, because the log has the same records'
     : FROM_CONTROLLER_HINT
 }
@@ -211,7 +211,12 @@ function snapshotCure(fs: FileSystem, dir: string): Advice | string {
  * Whether the snapshot at the offset `to` is redundant, because the log has all records from the
  * earlier snapshot at `from` up to it, with no damage before them.
  */
-export function isSpare(fs: FileSystem, dir: string, from: bigint, to: bigint): boolean {
+export function isSnapshotRedundant(
+  fs: FileSystem,
+  dir: string,
+  from: bigint,
+  to: bigint,
+): boolean {
   const bases = segmentBases(fs, dir)
   let [next] = bases
   if (next === undefined || next > from) return false
@@ -238,7 +243,7 @@ export interface MetadataRecords {
  * @param options.checksums whether to verify checksums. A broker verifies those of snapshots, but
  * not those of the bootstrap file.
  */
-export function readRecords(
+export function readMetadataFile(
   fs: FileSystem,
   path: string,
   options: { readonly checksums: boolean },

@@ -8,9 +8,9 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../base/errors.ts'
 import { isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { KnownTopics } from '../../internal-topics/folder-name.ts'
-import { isHeldBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
+import { isCoveredBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   METADATA_TOPIC,
   METADATA_TOPIC_ID,
 } from '../../internal-topics/metadata/log.ts'
@@ -20,7 +20,7 @@ import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
 import type { MetadataState, TopicState } from '../../internal-topics/metadata/state.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
-  damageOf,
+  readFailureOf,
   type FileSystem,
   KRAFT_SNAPSHOT_SUFFIX,
   logFileName,
@@ -29,10 +29,10 @@ import {
 } from '../../storage/index.ts'
 import { type FindingReporter, offsetsAre } from '../finding.ts'
 import type { TopicIdSource } from '../locate/topic-ids.ts'
-import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
+import { newestSnapshot, snapshotProblem, readMetadataFile } from './metadata-files.ts'
 import { type NewerKafka, newerKafkaOf } from './newer-kafka.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
@@ -68,7 +68,7 @@ export interface LoadedMetadata {
   readonly isCut: boolean
 }
 
-export function topicsOf({ topics, state }: LoadedMetadata): KnownTopics {
+export function knownTopicsOf({ topics, state }: LoadedMetadata): KnownTopics {
   return { byName: topics, byId: state.topics }
 }
 
@@ -90,13 +90,13 @@ interface MetadataGap {
  *
  * Kafka: KafkaMetadataLog, MetadataLoader
  */
-export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | undefined {
-  const dir = join(root, METADATA_FOLDER)
-  if (fs.stat(dir)?.isDirectory !== true || isOfZooKeeper(fs, root)) return undefined
+export function loadMetadata(fs: FileSystem, logDir: string): LoadedMetadata | undefined {
+  const dir = join(logDir, METADATA_DIR_NAME)
+  if (fs.stat(dir)?.isDirectory !== true || usesZooKeeper(fs, logDir)) return undefined
   const snapshot = newestSnapshot(fs, dir)
-  const read = snapshot && readRecords(fs, snapshot.file, { checksums: true })
+  const read = snapshot && readMetadataFile(fs, snapshot.file, { checksums: true })
   const replay = read?.replay ?? new MetadataReplay({ skipsUnknown: true })
-  const problem = read && problemWith(read)
+  const problem = read && snapshotProblem(read)
   const { gap, failure, isCut } =
     problem === undefined
       ? replayLog(fs, dir, snapshot?.offset, replay)
@@ -107,13 +107,13 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
     topics: new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic])),
     voters: replay.voters.length > 0 ? replay.voters : votersOf(fs, dir),
     gap,
-    failure: replay.refusal ?? failure ?? replay.unknown,
+    failure: replay.refusal ?? failure ?? replay.firstUnknown,
     newer: newerKafkaOf(replay),
     mayLackConfigs: replay.mayLackConfigs,
     isCut,
     isFailureLast:
       replay.refusal?.offset !== undefined &&
-      (failure ?? replay.unknown) === undefined &&
+      (failure ?? replay.firstUnknown) === undefined &&
       replay.lastCreationOffset <= replay.refusal.offset,
   }
 }
@@ -122,9 +122,9 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
  * Like {@link loadMetadata}, but also returns undefined after a failed read, which the check of
  * that file reports.
  */
-export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata | undefined {
+export function readableMetadata(fs: FileSystem, logDir: string): LoadedMetadata | undefined {
   try {
-    return loadMetadata(fs, root)
+    return loadMetadata(fs, logDir)
   } catch (error) {
     if (isFailedRead(error)) return undefined
     throw error
@@ -132,14 +132,14 @@ export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata |
 }
 
 /** A function that returns the {@link readableMetadata} of a log directory. */
-export type MetadataLogs = (root: string) => LoadedMetadata | undefined
+export type MetadataLogs = (logDir: string) => LoadedMetadata | undefined
 
 /** Creates a {@link MetadataLogs} that reads the metadata log of each log directory only once. */
 export function metadataLogs(fs: FileSystem): MetadataLogs {
   const logs = new Map<string, LoadedMetadata | undefined>()
-  return (root) => {
-    const key = resolve(root)
-    if (!logs.has(key)) logs.set(key, readableMetadata(fs, root))
+  return (logDir) => {
+    const key = resolve(logDir)
+    if (!logs.has(key)) logs.set(key, readableMetadata(fs, logDir))
     return logs.get(key)
   }
 }
@@ -150,21 +150,21 @@ export function metadataLogs(fs: FileSystem): MetadataLogs {
  */
 export function loadedNode(
   fs: FileSystem,
-  roots: readonly string[],
+  logDirs: readonly string[],
   logs: MetadataLogs,
 ): NodeLayout {
   // Metadata that may lack configs is not used. A topic whose `cleanup.policy` was skipped would
   // appear to have lost the records that the cleaner removed.
-  const stateOf = (root: string): MetadataState | undefined =>
-    logs(root)?.mayLackConfigs === true ? undefined : logs(root)?.state
-  return new NodeLayout(roots, { fs, stateOf })
+  const stateOf = (logDir: string): MetadataState | undefined =>
+    logs(logDir)?.mayLackConfigs === true ? undefined : logs(logDir)?.state
+  return new NodeLayout(logDirs, { fs, stateOf })
 }
 
 const UNREAD = { gap: undefined, isCut: false }
 
 function votersOf(fs: FileSystem, dir: string): readonly number[] {
   const path = join(dir, QUORUM_STATE_NAME)
-  if (!fs.exists(path) || damageOf(fs, path, readQuorumState) !== undefined) return []
+  if (!fs.exists(path) || readFailureOf(fs, path, readQuorumState) !== undefined) return []
   return readQuorumState(fs, path).voters
 }
 
@@ -212,11 +212,11 @@ function replayLog(
  * Whether the snapshot that ends at `offset` contains the records that the first damage of the log
  * has destroyed.
  */
-export function isDamageHeld(fs: FileSystem, dir: string, offset: bigint): boolean {
+export function isDamageCoveredBySnapshot(fs: FileSystem, dir: string, offset: bigint): boolean {
   for (const base of segmentBases(fs, dir)) {
     const path = join(dir, logFileName(base))
     const end = walkMetadataFile(fs, path, base, () => undefined, { gapsBelow: offset })
-    if (end.fault !== undefined) return isHeldBySnapshot(end, offset)
+    if (end.fault !== undefined) return isCoveredBySnapshot(end, offset)
   }
   return false
 }
@@ -238,11 +238,11 @@ export function nodesIn({
  */
 export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
   const logs = new Map<string, LoadedMetadata | undefined>()
-  return (root, topic) => {
+  return (logDir, topic) => {
     if (topic === METADATA_TOPIC) return METADATA_TOPIC_ID
-    if (root === undefined) return undefined
-    if (!logs.has(root)) logs.set(root, loadMetadata(fs, root))
-    const log = logs.get(root)
+    if (logDir === undefined) return undefined
+    if (!logs.has(logDir)) logs.set(logDir, loadMetadata(fs, logDir))
+    const log = logs.get(logDir)
     // A damaged log gives no id, because the topic may have been created again after the damage.
     return log?.isCut === false ? log.topics.get(topic)?.topicId : undefined
   }
@@ -260,26 +260,26 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
 export function checkMetadataLog(
   fs: FileSystem,
   metadata: LoadedMetadata,
-  root: { readonly dir: string; readonly nodeId: number | undefined },
+  logDir: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
 ): void {
   const { state, voters, gap, newer, isFailureLast } = metadata
-  const failure = metadata.failure === newer?.unknown ? undefined : metadata.failure
+  const failure = metadata.failure === newer?.firstUnknown ? undefined : metadata.failure
   // A problem in a snapshot is reported by the check of that snapshot.
   if (failure?.file?.endsWith(KRAFT_SNAPSHOT_SUFFIX) === true) return
-  const { dir, nodeId = voters[0] } = root
+  const { dir, nodeId = voters[0] } = logDir
   const cure = (): string => metadataCure(fs, dir, voters, nodeId)
   const lacksVersion = gap !== undefined && !state.features.has(METADATA_VERSION_FEATURE)
   const reason = failure?.message ?? (lacksVersion ? 'Unknown metadata version' : undefined)
   const isController = nodeId === undefined || voters.length === 0 || voters.includes(nodeId)
   if (reason !== undefined && isController) {
-    const { file = join(dir, METADATA_FOLDER), position, offset } = failure ?? gap ?? {}
+    const { file = join(dir, METADATA_DIR_NAME), position, offset } = failure ?? gap ?? {}
     reporter.report(
       'K22-metadata-records',
       { file, position, offset },
       `a broker does not start, because it cannot apply the metadata: ${reason}`,
       isFailureLast && gap === undefined
-        ? advice`${kafkats('truncate', { dirs: [join(dir, METADATA_FOLDER)], flags: ['--to-offset', String(offset)] })} removes the record and all later changes; do so on every node that has the record`
+        ? advice`${kafkats('truncate', { dirs: [join(dir, METADATA_DIR_NAME)], flags: ['--to-offset', String(offset)] })} removes the record and all later changes; do so on every node that has the record`
         : cure(),
     )
   } else if (gap !== undefined) {
@@ -291,7 +291,7 @@ export function checkMetadataLog(
       cure(),
     )
   } else if (failure !== undefined) {
-    const { file = join(dir, METADATA_FOLDER), position, offset } = failure
+    const { file = join(dir, METADATA_DIR_NAME), position, offset } = failure
     reporter.report(
       'K33-metadata-refused',
       { file, position, offset },
@@ -308,12 +308,12 @@ export function checkMetadataLog(
  */
 export function metadataCure(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   voters: readonly number[],
   nodeId: number | undefined,
 ): string {
   const hasOthers = nodeId === undefined ? voters.length > 1 : voters.some((id) => id !== nodeId)
   return hasOthers
-    ? `move ${join(root, METADATA_FOLDER)} away: the node fetches the log again from the other controllers`
-    : `restore ${METADATA_FOLDER} from a backup; without one, ${adoptNodeCommand(fs, [root])} makes a new log directory of the partitions`
+    ? `move ${join(logDir, METADATA_DIR_NAME)} away: the node fetches the log again from the other controllers`
+    : `restore ${METADATA_DIR_NAME} from a backup; without one, ${adoptNodeCommand(fs, [logDir])} makes a new log directory of the partitions`
 }

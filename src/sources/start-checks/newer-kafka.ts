@@ -20,7 +20,7 @@ import type { FindingReporter } from '../finding.ts'
 /** The parts of a metadata log or a snapshot that kafkats does not know. */
 export type NewerKafka = Pick<
   MetadataReplay,
-  'level' | 'unknown' | 'newerRecords' | 'mayLackPartitions'
+  'level' | 'firstUnknown' | 'newerRecords' | 'mayLackPartitions'
 >
 
 /**
@@ -28,9 +28,9 @@ export type NewerKafka = Pick<
  * known, and was also known at each record that was skipped.
  */
 export function newerKafkaOf(replay: MetadataReplay): NewerKafka | undefined {
-  const { level, unknown, newerRecords, mayLackPartitions } = replay
-  const isNewer = isNewerLevel(level) || unknown !== undefined
-  return isNewer ? { level, unknown, newerRecords, mayLackPartitions } : undefined
+  const { level, firstUnknown, newerRecords, mayLackPartitions } = replay
+  const isNewer = isNewerLevel(level) || firstUnknown !== undefined
+  return isNewer ? { level, firstUnknown, newerRecords, mayLackPartitions } : undefined
 }
 
 /**
@@ -75,7 +75,7 @@ export function throwIfNewerBatch(error: unknown, node: NodeLayout | undefined):
  * @param file the directory of the metadata log, or a snapshot
  */
 export function reportNewerKafka(
-  { level, unknown, newerRecords }: NewerKafka,
+  { level, firstUnknown, newerRecords }: NewerKafka,
   file: string,
   reporter: FindingReporter,
 ): void {
@@ -84,11 +84,11 @@ export function reportNewerKafka(
     { file },
     `a newer Kafka wrote the metadata: its metadata.version is ${levelName(level)}, and kafkats knows those up to ${levelName(NEWEST_LEVEL)}`,
   )
-  if (unknown !== undefined) {
-    const { position, offset, message } = unknown
+  if (firstUnknown !== undefined) {
+    const { position, offset, message } = firstUnknown
     reporter.report(
       'K43-unknown-metadata',
-      { file: unknown.file ?? file, position, offset },
+      { file: firstUnknown.file ?? file, position, offset },
       `the partitions were not fully compared with the metadata, because ${message}`,
     )
   }

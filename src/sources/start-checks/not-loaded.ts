@@ -10,15 +10,15 @@ import { remedyFor } from './remedy.ts'
  * @param reason the error at which loading failed
  * @param consequence the end of the message, such as "nothing was changed"
  */
-export function notLoaded(
-  shown: string,
+export function notLoadedError(
+  displayPath: string,
   reason: KafkatsError,
   consequence: string,
   fs: FileSystem,
 ): RepairRefusedError {
   return new RepairRefusedError(
-    `a broker could not load ${shown}, so ${consequence}`,
+    `a broker could not load ${displayPath}, so ${consequence}`,
     reason,
-    remedyFor(fs, reason, shown),
+    remedyFor(fs, reason, displayPath),
   )
 }

@@ -4,11 +4,11 @@
  * creates an empty log for one that is missing.
  */
 import { basename, dirname, join, resolve } from 'node:path'
-import { rightFolderName } from '../../internal-topics/folder-name.ts'
+import { correctedDirName } from '../../internal-topics/folder-name.ts'
 import {
   type FileSystem,
   type MetaProperties,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
@@ -18,7 +18,12 @@ import {
   vanishedPartitionsOf,
 } from '../losses/lost-partitions.ts'
 import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
-import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
+import {
+  type LoadedMetadata,
+  loadedNode,
+  type MetadataLogs,
+  knownTopicsOf,
+} from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -27,7 +32,7 @@ import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hin
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** A log directory, with the facts that decide which partitions belong in it. */
-export interface PlacedRoot {
+export interface PlacedLogDir {
   readonly dir: string
   readonly meta: MetaProperties | undefined
   /** The loaded metadata. Undefined if the metadata log is in another log directory, or is gone. */
@@ -49,14 +54,14 @@ export interface PlacedRoot {
  */
 export function checkStray(
   metadata: LoadedMetadata,
-  folder: { readonly dir: string; readonly topicId: string },
+  partitionDir: { readonly dir: string; readonly topicId: string },
   nodeId: number | undefined,
   reporter: FindingReporter,
 ): void {
   // A broker that cannot load the metadata never gets as far as looking for strays.
   if (metadata.failure !== undefined) return
-  const { dir, topicId } = folder
-  const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
+  const { dir, topicId } = partitionDir
+  const { topic = '', partition = 0 } = parsePartitionDir(basename(dir)) ?? {}
   const known = metadata.topics.get(topic)
   if (known !== undefined && known.topicId !== topicId) {
     const owner = metadata.state.topics.get(topicId)?.name
@@ -93,12 +98,12 @@ export function strayHint(
   metadata: LoadedMetadata | undefined,
   { dir, topicId }: { readonly dir: string; readonly topicId: string | undefined },
 ): string {
-  const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
+  const right = metadata && correctedDirName(basename(dir), topicId, knownTopicsOf(metadata))
   if (right === undefined) {
     return `to keep its records, copy them to a new log directory with ${adoptPartitionCommand(dir, metadata?.state)}`
   }
-  const root = dirname(dir)
-  return `its records belong to another topic: rename it to ${right}, and then run "kafkats adopt ${shellQuoted(join(root, right))} --into ${shellQuoted(root)}"`
+  const logDir = dirname(dir)
+  return `its records belong to another topic: rename it to ${right}, and then run "kafkats adopt ${shellQuoted(join(logDir, right))} --into ${shellQuoted(logDir)}"`
 }
 
 /**
@@ -111,27 +116,27 @@ export function strayHint(
  */
 export function checkPlacement(
   fs: FileSystem,
-  roots: readonly PlacedRoot[],
+  logDirs: readonly PlacedLogDir[],
   logs: MetadataLogs,
   reporter: FindingReporter,
   clusters?: ReadonlyMap<string, NodeLayout>,
 ): void {
-  const [first] = roots
-  const dirs = roots.map(({ dir }) => dir)
+  const [first] = logDirs
+  const dirs = logDirs.map(({ dir }) => dir)
   const loaded = loadedNode(fs, dirs, logs)
   // A metadata log is of no use without the node's id. A node without a metadata log can still be
   // checked.
   if (first === undefined || (loaded.nodeId === undefined && loaded.metadataDir !== undefined))
     return
   const { failure, newer } = (loaded.metadataDir && logs(loaded.metadataDir)) || {}
-  const isHarmless = failure === newer?.unknown && newer?.mayLackPartitions !== true
+  const isHarmless = failure === newer?.firstUnknown && newer?.mayLackPartitions !== true
   const isLoaded = loaded.metadataDir !== undefined && (failure === undefined || isHarmless)
   // The readable part of a damaged metadata log may be outdated, so it is not used.
   const node = isLoaded ? loaded : loadedNode(fs, dirs, () => undefined)
   const named = dirs
     .map((dir) => resolvePath(dir, fs))
     .filter((found) => found.kind === 'data-root')
-  const lost = lostPartitionsOf({ roots: named, node }, clusters?.get(resolve(first.dir))).filter(
+  const lost = lostPartitionsOf({ logDirs: named, node }, clusters?.get(resolve(first.dir))).filter(
     // An only replica whose directory exists without a segment is left out, because the check of
     // that directory reports its lost offsets.
     ({ path, election, otherReplicas }) =>
@@ -141,25 +146,25 @@ export function checkPlacement(
     if (each.otherReplicas.length > 0) reportElectable(each, reporter)
     else reportOnlyReplica(each.path, each.lastOffset + 1n, reporter)
   }
-  const vanished = vanishedPartitionsOf({ roots: named, node })
+  const vanished = vanishedPartitionsOf({ logDirs: named, node })
   for (const { path, logStartOffset } of vanished) reportOnlyReplica(path, logStartOffset, reporter)
   const reported = new Set([...lost, ...vanished].map(({ path }) => path.name))
   const elsewhere: AbsentPartition[] = []
   for (const absent of node.absentPartitions()) {
-    const { name, whereabouts, hasOtherReplicas } = absent
-    if (whereabouts.kind === 'other-brokers' || reported.has(name)) continue
-    if (whereabouts.kind === 'other-directory') {
+    const { name, location, hasOtherReplicas } = absent
+    if (location.kind === 'other-brokers' || reported.has(name)) continue
+    if (location.kind === 'other-directory') {
       elsewhere.push(absent)
       continue
     }
-    const root =
-      roots.find(({ dir }) => dir === whereabouts.directory) ??
-      roots.find((each) => each.endOf(name) !== undefined) ??
+    const logDir =
+      logDirs.find(({ dir }) => dir === location.directory) ??
+      logDirs.find((each) => each.endOf(name) !== undefined) ??
       first
     const next = hasOtherReplicas ? 'fetches it again from the other replicas' : 'creates it empty'
     reporter.report(
       'K25-partition-not-there',
-      { file: join(root.dir, name) },
+      { file: join(logDir.dir, name) },
       `there is no directory ${name}: a broker ${next}`,
     )
   }
@@ -179,7 +184,7 @@ function reportElectable(
   const lost = `this replica of ${path.name} has lost all records below offset ${lastOffset + 1n}`
   const danger =
     'if the broker starts, it can become leader of an empty log, and the other replicas then delete their records too'
-  const place = { file: path.shown }
+  const place = { file: path.displayPath }
   if (election === 'eligible')
     reporter.report('K40-replica-lost', place, `${lost}, and counts as in sync: ${danger}`)
   else
@@ -196,15 +201,15 @@ function reportElectable(
  * replaced
  */
 function reportOnlyReplica(
-  { name, shown }: PartitionPath,
+  { name, displayPath }: PartitionPath,
   end: bigint | undefined,
   reporter: FindingReporter,
 ): void {
   reporter.report(
     'K26-partition-lost',
-    { file: shown },
+    { file: displayPath },
     end === undefined
-      ? `the only replica of ${name} was in the log directory that ${dirname(shown)} has replaced, so a broker would create it empty`
+      ? `the only replica of ${name} was in the log directory that ${dirname(displayPath)} has replaced, so a broker would create it empty`
       : `the directory ${name} is gone, and with it all records below offset ${end}: a broker creates it empty`,
   )
 }

@@ -13,7 +13,7 @@ import { osErrorCode } from '../../storage/index.ts'
  * Whether an error means that a broker would refuse to load a directory because of its contents.
  * Errors from a lock, a wrong path, an invalid config or the operating system do not count.
  */
-export function isRefusal(error: unknown): error is KafkatsError {
+export function isLoadRefusal(error: unknown): error is KafkatsError {
   if (!isDataError(error)) return false
   if (
     error instanceof PartitionLockedError ||

@@ -11,7 +11,7 @@ import {
   LOG_SUFFIX,
   OverlayFileSystem,
   PARTITION_METADATA_NAME,
-  ROOT_CHECKPOINTS,
+  LOG_DIR_CHECKPOINTS,
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import {
@@ -32,10 +32,10 @@ import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
  *
  * @param displayPath the partition directory as the user named it
  */
-export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string): Advice {
-  const rebuild = rebuildOf(fs, refusal, shown)
+export function remedyFor(fs: FileSystem, refusal: KafkatsError, displayPath: string): Advice {
+  const rebuild = rebuildOf(fs, refusal, displayPath)
   if (rebuild !== undefined) return rebuild.hint
-  const salvage = salvageHint(shown)
+  const salvage = salvageHint(displayPath)
   const hint = directRemedyFor(fs, refusal)
   return hint === undefined ? salvage : advice`${hint}; or ${salvage}`
 }
@@ -56,15 +56,15 @@ export interface Rebuild {
 export function rebuildOf(
   fs: FileSystem,
   refusal: KafkatsError,
-  shown: string,
+  displayPath: string,
 ): Rebuild | undefined {
   const name = refusal.file === undefined ? '' : basename(refusal.file)
   if (!(refusal instanceof CorruptCheckpointError) || !isRebuiltSideFile(name)) return undefined
-  const needsId = name === PARTITION_METADATA_NAME && !hasTopicId(fs, shown)
+  const needsId = name === PARTITION_METADATA_NAME && !hasTopicId(fs, displayPath)
   return {
     hint: needsId
-      ? noTopicIdHint(shown)
-      : advice`${kafkats('reindex', { dirs: [shown] })} rebuilds ${name}`,
+      ? noTopicIdHint(displayPath)
+      : advice`${kafkats('reindex', { dirs: [displayPath] })} rebuilds ${name}`,
     needsId,
   }
 }
@@ -73,8 +73,8 @@ export function rebuildOf(
  * Returns the hint to salvage the valid batches, which works whatever the damage is.
  * @param displayPath the partition directory as the user named it
  */
-export function salvageHint(shown: string): Advice {
-  return advice`${kafkats('recover', { dirs: [shown], flags: ['--salvage', 'DIR'] })} copies the valid batches to a new directory`
+export function salvageHint(displayPath: string): Advice {
+  return advice`${kafkats('recover', { dirs: [displayPath], flags: ['--salvage', 'DIR'] })} copies the valid batches to a new directory`
 }
 
 /**
@@ -98,31 +98,31 @@ export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): Advice |
  */
 export function missingTopicIdHint(
   fs: FileSystem,
-  shown: string,
+  displayPath: string,
   topicIdOf?: TopicIdSource,
   siblings?: Siblings,
   state?: MetadataState,
 ): Advice {
-  const { overlay } = withTopicId(fs, shown, topicIdOf, siblings)
-  if (overlay.exists(join(resolve(shown), PARTITION_METADATA_NAME))) {
-    return advice`${kafkats('reindex', { dirs: [shown] })} writes it`
+  const { overlay } = tryRebuildingTopicId(fs, displayPath, topicIdOf, siblings)
+  if (overlay.exists(join(resolve(displayPath), PARTITION_METADATA_NAME))) {
+    return advice`${kafkats('reindex', { dirs: [displayPath] })} writes it`
   }
-  return advice`${kafkats('reindex', { dirs: [shown], flags: ['--topic-id', 'ID'] })} writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, ${adoptPartitionCommand(shown, state)} gives it one`
+  return advice`${kafkats('reindex', { dirs: [displayPath], flags: ['--topic-id', 'ID'] })} writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, ${adoptPartitionCommand(displayPath, state)} gives it one`
 }
 
 /** Whether `reindex` finds the topic id of a partition whose `partition.metadata` cannot be read. */
-function hasTopicId(fs: FileSystem, shown: string): boolean {
-  return withTopicId(fs, shown).damage === undefined
+function hasTopicId(fs: FileSystem, displayPath: string): boolean {
+  return tryRebuildingTopicId(fs, displayPath).damage === undefined
 }
 
 /** Rebuilds `partition.metadata` in memory, as `reindex` does without `--topic-id`. */
-function withTopicId(
+function tryRebuildingTopicId(
   fs: FileSystem,
-  shown: string,
+  displayPath: string,
   topicIdOf = topicIdsInLogs(fs),
   siblings?: Siblings,
 ): { readonly overlay: FileSystem; readonly damage: KafkatsError | undefined } {
-  const dir = resolve(shown)
+  const dir = resolve(displayPath)
   const overlay = new OverlayFileSystem(fs)
   if (topicIdProblem(fs, dir) === undefined) return { overlay, damage: undefined }
   return {
@@ -133,7 +133,7 @@ function withTopicId(
 
 /** Whether `reindex` rebuilds a file of this name if it cannot be read. */
 function isRebuiltSideFile(name: string | undefined): boolean {
-  return [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, ...ROOT_CHECKPOINTS].some(
+  return [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, ...LOG_DIR_CHECKPOINTS].some(
     (each) => each === name,
   )
 }

@@ -1,12 +1,12 @@
 import { join } from 'node:path'
-import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
 import {
   type FileSystem,
-  isCheckpointedFolder,
-  parsePartitionFolder,
+  isCheckpointedDir,
+  parsePartitionDir,
   topicIdIn,
 } from '../../storage/index.ts'
-import { namedIds } from './data-root.ts'
+import { readableIdsOf } from './data-root.ts'
 import { loadMetadata, metadataCure } from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'
 
@@ -18,23 +18,23 @@ import { mayLackTopics } from './newer-kafka.ts'
  */
 export function strayProblem(
   fs: FileSystem,
-  root: string,
+  logDir: string,
 ): { readonly message: string; readonly hint: string } | undefined {
-  const metadata = loadMetadata(fs, root)
+  const metadata = loadMetadata(fs, logDir)
   if (metadata === undefined || metadata.failure !== undefined) return undefined
   if (mayLackTopics(metadata)) return undefined
   const { topics, voters, state } = metadata
-  const strays = partitionFoldersIn(fs, root).filter((name) => {
-    const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
-    if (!isCheckpointedFolder(name) || topics.get(topic)?.partitions.has(partition) === true)
+  const strays = partitionDirsIn(fs, logDir).filter((name) => {
+    const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
+    if (!isCheckpointedDir(name) || topics.get(topic)?.partitions.has(partition) === true)
       return false
-    return !state.removedTopics.has(topicIdIn(fs, join(root, name)) ?? '')
+    return !state.removedTopics.has(topicIdIn(fs, join(logDir, name)) ?? '')
   })
   if (strays.length === 0) return undefined
   const [only, ...others] = strays
   const which = others.length === 0 ? only : `${strays.length} partitions`
   return {
-    message: `a broker will rename ${which} of ${root} as strays, because the metadata log does not list them`,
-    hint: metadataCure(fs, root, voters, namedIds(fs, root).nodeId),
+    message: `a broker will rename ${which} of ${logDir} as strays, because the metadata log does not list them`,
+    hint: metadataCure(fs, logDir, voters, readableIdsOf(fs, logDir).nodeId),
   }
 }

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert'
 import { basename, resolve } from 'node:path'
-import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import {
   CorruptBatchError,
   CorruptCheckpointError,
@@ -21,15 +21,15 @@ import {
   Log,
   LOG_SUFFIX,
   NO_EVIDENCE,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
   Trial,
   type TriedLog,
 } from '../../storage/index.ts'
 import { type EarlyDeletion, earlyDeletion } from './early-deletion.ts'
 import { fingerprint } from './fingerprint.ts'
-import { heldBySnapshot } from './metadata-files.ts'
-import { isRefusal } from './refusal.ts'
+import { snapshotCoveredOffset } from './metadata-files.ts'
+import { isLoadRefusal } from './refusal.ts'
 
 /** The state that a log directory records for a partition that is about to be loaded. */
 export interface LoadState {
@@ -83,13 +83,13 @@ export type LoadTrial =
 export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadTrial | undefined {
   const path = resolve(dir)
   const name = basename(path)
-  const folder = parsePartitionFolder(name)
+  const parsedName = parsePartitionDir(name)
   const before = fingerprint(fs, path)
-  const trial = load(fs, path, { ...state, isMetadata: name === METADATA_FOLDER })
+  const trial = load(fs, path, { ...state, isMetadata: name === METADATA_DIR_NAME })
   if (trial === undefined || fingerprint(fs, path) !== before) return undefined
   // A broker does not look for the end of a log in a `-delete` directory, so a damaged batch does
   // not stop it.
-  const isDeleted = folder?.suffix === '-delete'
+  const isDeleted = parsedName?.suffix === '-delete'
   if (isDeleted && trial.refusal instanceof CorruptBatchError) return undefined
   // A broker does not apply retention to such a log either.
   return isDeleted && trial.refusal === undefined ? { ...trial, early: undefined } : trial
@@ -116,17 +116,17 @@ function load(
       // A broker ignores the partition locks of kafkats, and this lock is taken only in memory.
       lock: { isAlive: () => false },
     })
-    const held = heldBySnapshot(fs, path) ?? 0n
-    const logStartOffset = log.logEndOffset < held ? held : log.logStartOffset
-    const logEndOffset = log.logEndOffset < held ? held : log.logEndOffset
-    const [lost] = trial.judge({ ...NO_EVIDENCE, heldBelow: held }).logs
+    const snapshotEnd = snapshotCoveredOffset(fs, path) ?? 0n
+    const logStartOffset = log.logEndOffset < snapshotEnd ? snapshotEnd : log.logStartOffset
+    const logEndOffset = log.logEndOffset < snapshotEnd ? snapshotEnd : log.logEndOffset
+    const [lost] = trial.judge({ ...NO_EVIDENCE, snapshotEndOffset: snapshotEnd }).logs
     assert(lost !== undefined)
     const early = isMetadata ? undefined : earlyDeletion(fs, path, log)
     const changesLogs = trial.fs.changes().some((change) => change.path.endsWith(LOG_SUFFIX))
     return { refusal: undefined, logStartOffset, logEndOffset, lost, early, changesLogs }
   } catch (error) {
     throwIfMachineFailure(error)
-    return isRefusal(error) ? { refusal: error } : undefined
+    return isLoadRefusal(error) ? { refusal: error } : undefined
   } finally {
     log?.close()
   }

@@ -7,9 +7,9 @@ import {
 import { decompress } from '../../records/compression.ts'
 import { LOG_SUFFIX } from '../../storage/index.ts'
 import type { Cached } from '../objects/byte-cache.ts'
-import { bufferOf, type Bytes, NO_BYTES } from '../objects/bytes.ts'
+import { bufferOf, type Bytes, EMPTY_CONTENT } from '../objects/bytes.ts'
 import { decrypt, ENCRYPTION_OVERHEAD_BYTES } from './encryption.ts'
-import { type Manifest, type Piece, readManifest } from './manifest.ts'
+import { type Manifest, type ObjectRange, readSegmentManifest } from './manifest.ts'
 import { INDEXES_SUFFIX, MANIFEST_SUFFIX } from './object-names.ts'
 import {
   type IndexKind,
@@ -88,7 +88,7 @@ export class AivenSegment extends RemoteSegment {
   index(kind: IndexKind): Bytes {
     const { indexes, encryption } = this.manifest
     const piece = indexes[kind]
-    if (piece.size === 0) return NO_BYTES
+    if (piece.size === 0) return EMPTY_CONTENT
     const read = (): Buffer => {
       this.open(INDEXES_SUFFIX).prefetch(...this.#neighbourhoodOf(kind))
       return this.#readPiece(INDEXES_SUFFIX, piece, `its ${kind} index`)
@@ -126,7 +126,7 @@ export class AivenSegment extends RemoteSegment {
         file,
       })
     }
-    const manifest = readManifest(bufferOf(object), file)
+    const manifest = readSegmentManifest(bufferOf(object), file)
     const { startOffset, lastOffset } = manifest
     if (startOffset === this.baseOffset && lastOffset >= startOffset) return manifest
     const offsets = `offsets ${startOffset} to ${lastOffset}`
@@ -164,7 +164,7 @@ export class AivenSegment extends RemoteSegment {
   }
 
   /** Reads a chunk or an index, and decrypts it. */
-  #readPiece(suffix: string, { position, size }: Piece, what: string): Buffer {
+  #readPiece(suffix: string, { position, size }: ObjectRange, what: string): Buffer {
     const { encryption } = this.manifest
     const object = this.open(suffix)
     if (position + size > object.size) throw this.#wrongSize(suffix)

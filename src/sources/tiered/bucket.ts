@@ -9,14 +9,14 @@ import {
   isValidTopicName,
   META_PROPERTIES_NAME,
   parseFileName,
-  parsePartitionFolder,
-  partitionFolderName,
+  parsePartitionDir,
+  partitionDirName,
 } from '../../storage/index.ts'
 import type { Location } from '../objects/cached-store.ts'
 import {
   AccessDeniedError,
   EMPTY_LISTING,
-  keyIn,
+  joinKey,
   type Listing,
   splitKey,
 } from '../objects/store.ts'
@@ -138,7 +138,7 @@ export class Bucket {
         )
       }
       for (const [number, partitions] of Map.groupBy(newest, ({ partition }) => partition)) {
-        found.set(partitionFolderName(topic, number), partitions)
+        found.set(partitionDirName(topic, number), partitions)
       }
     }
     return found
@@ -172,7 +172,7 @@ export class Bucket {
       }
       for (const name of listing.directories) {
         if (depth === 0 && !name.startsWith(prefix)) continue
-        const below = keyIn(key, name)
+        const below = joinKey(key, name)
         if (this.#addIfTopic(below)) continue
         if (depth < MAX_DEPTH && queue.length < MAX_SEARCHED_DIRECTORIES)
           queue.push({ key: below, depth: depth + 1 })
@@ -217,13 +217,17 @@ export class Bucket {
     { label, topicId }: Omit<TopicDirectory, 'partitions'>,
   ): BucketPartition[] {
     const listing = this.location.store.list(key)
-    const folder = parsePartitionFolder(label)
-    if (folder !== undefined && holdsSegments(listing)) {
-      return [this.#partition(key, { label: folder.topic, topicId, partition: folder.partition })]
+    const parsedName = parsePartitionDir(label)
+    if (parsedName !== undefined && holdsSegments(listing)) {
+      return [
+        this.#partition(key, { label: parsedName.topic, topicId, partition: parsedName.partition }),
+      ]
     }
     return [...listing.directories]
       .filter((name) => /^\d{1,9}$/.test(name))
-      .map((name) => this.#partition(keyIn(key, name), { label, topicId, partition: Number(name) }))
+      .map((name) =>
+        this.#partition(joinKey(key, name), { label, topicId, partition: Number(name) }),
+      )
   }
 
   /**
@@ -236,11 +240,15 @@ export class Bucket {
     const { dir, name } = splitKey(key)
     const own = parseTopicDirectory(name)
     const parent = /^\d{1,9}$/.test(name) ? parseTopicDirectory(splitKey(dir).name) : undefined
-    const folder = parsePartitionFolder(own?.label ?? name)
+    const parsedName = parsePartitionDir(own?.label ?? name)
     let identity = parent
       ? { ...parent, partition: Number(name) }
-      : { label: folder?.topic ?? name, topicId: own?.topicId, partition: folder?.partition ?? 0 }
-    const segments = segmentsIn(this.location, this.#context)
+      : {
+          label: parsedName?.topic ?? name,
+          topicId: own?.topicId,
+          partition: parsedName?.partition ?? 0,
+        }
+    const segments = remoteSegmentsIn(this.location, this.#context)
     const manifest = parent === undefined ? manifestAmong(segments) : undefined
     if (manifest !== undefined)
       identity = { label: manifest.topic, topicId: manifest.topicId, partition: manifest.partition }
@@ -253,12 +261,12 @@ export class Bucket {
   #partition(key: string, identity: Omit<BucketPartition, 'dir' | 'segments'>): BucketPartition {
     const dir = { store: this.location.store, key }
     let segments: readonly RemoteSegment[] | undefined
-    return { ...identity, dir, segments: () => (segments ??= segmentsIn(dir, this.#context)) }
+    return { ...identity, dir, segments: () => (segments ??= remoteSegmentsIn(dir, this.#context)) }
   }
 }
 
 /** Returns the segments of all these directories, sorted by base offset. */
-export function segmentsOf(
+export function remoteSegmentsOf(
   partitions: readonly Pick<BucketPartition, 'segments'>[],
 ): RemoteSegment[] {
   return partitions
@@ -267,7 +275,7 @@ export function segmentsOf(
 }
 
 /** Groups the objects in a directory into segments, sorted by base offset. */
-export function segmentsIn(dir: Location, context: RemoteContext): RemoteSegment[] {
+export function remoteSegmentsIn(dir: Location, context: RemoteContext): RemoteSegment[] {
   const objects = [...dir.store.list(dir.key).objects].flatMap(([name, object]) => {
     const parsed = parseObjectName(name)
     return parsed === undefined ? [] : [{ ...parsed, object }]

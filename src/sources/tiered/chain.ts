@@ -11,7 +11,7 @@
 import type { EpochEntry } from '../../storage/index.ts'
 
 /** A remote segment that may become part of the chain. */
-export interface Candidate {
+export interface ChainCandidate {
   readonly baseOffset: bigint
   /** The last offset of the segment, which is included. */
   readonly lastOffset: bigint
@@ -40,7 +40,7 @@ export interface ChainBounds {
  * Only the ends of segments are cut off, so the first link may begin below the log start. Of
  * equally good candidates, the first is chosen.
  */
-export function chainOf<T extends Candidate>(
+export function chainOf<T extends ChainCandidate>(
   candidates: readonly T[],
   bounds: ChainBounds,
 ): Link<T>[] {
@@ -88,7 +88,7 @@ function append<T>(links: Link<T>[], link: Link<T>): bigint {
  * does not have. An offset whose epoch is unknown counts as valid.
  */
 export function validEnd(
-  { lastOffset, epochs }: Candidate,
+  { lastOffset, epochs }: ChainCandidate,
   history: readonly EpochEntry[],
   from: bigint,
 ): bigint {
@@ -110,7 +110,7 @@ function epochAt(epochs: readonly EpochEntry[], offset: bigint): number | undefi
  * with the highest last offset. The offset alone is not enough, because the longest branch may be a
  * dead one.
  */
-export function newestOf<T extends Candidate>(candidates: readonly T[]): T | undefined {
+export function newestOf<T extends ChainCandidate>(candidates: readonly T[]): T | undefined {
   const lastEpoch = ({ epochs }: T): number => epochs.at(-1)?.epoch ?? -1
   return candidates.toSorted(
     (a, b) => lastEpoch(b) - lastEpoch(a) || Number(b.lastOffset - a.lastOffset),

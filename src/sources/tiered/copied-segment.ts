@@ -6,7 +6,7 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
-import { type Bytes, NO_BYTES } from '../objects/bytes.ts'
+import { type Bytes, EMPTY_CONTENT } from '../objects/bytes.ts'
 import { EPOCHS_SUFFIX } from './object-names.ts'
 import { type IndexKind, RemoteSegment, type SegmentFacts } from './remote-segment.ts'
 import { historyOf, INDEX_SUFFIXES, openSegment } from './segment-files.ts'
@@ -57,7 +57,7 @@ export class CopiedSegment extends RemoteSegment {
   }
 
   index(kind: IndexKind): Bytes {
-    return this.objects.has(SUFFIXES[kind]) ? this.open(SUFFIXES[kind]) : NO_BYTES
+    return this.objects.has(SUFFIXES[kind]) ? this.open(SUFFIXES[kind]) : EMPTY_CONTENT
   }
 
   nameOfIndex(kind: IndexKind): string {

@@ -13,7 +13,7 @@ import {
   TIME_INDEX_ENTRY_BYTES,
   type TimestampOffset,
 } from '../../storage/index.ts'
-import { bufferOf, type Bytes, headOf } from '../objects/bytes.ts'
+import { bufferOf, type Bytes, prefixOf } from '../objects/bytes.ts'
 import type { RemoteSegment } from './remote-segment.ts'
 import { openSegment } from './segment-files.ts'
 
@@ -66,9 +66,9 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
     closing.writeBigInt64BE(largest.timestamp),
   )
   return {
-    log: headOf(remote.log(), size),
-    offset: headOf(remote.index('offset'), offsetCount * OFFSET_INDEX_ENTRY_BYTES),
-    timestamp: headOf(
+    log: prefixOf(remote.log(), size),
+    offset: prefixOf(remote.index('offset'), offsetCount * OFFSET_INDEX_ENTRY_BYTES),
+    timestamp: prefixOf(
       remote.index('timestamp'),
       timeCount * TIME_INDEX_ENTRY_BYTES,
       largest === indexed ? undefined : closing,
@@ -85,5 +85,5 @@ function abortsBelow(index: Bytes, endOffset: bigint): Bytes {
     Math.floor(index.size / ABORTED_TXN_BYTES),
     (n) => markerOf(n) < endOffset,
   )
-  return headOf(index, count * ABORTED_TXN_BYTES)
+  return prefixOf(index, count * ABORTED_TXN_BYTES)
 }

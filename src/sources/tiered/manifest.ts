@@ -38,7 +38,7 @@ const MAX_CHUNK_BYTES = 256 * 1024 * 1024
 const MAX_CHUNKS = 4 * 1024 * 1024
 
 /** A range of bytes in an object. */
-export interface Piece {
+export interface ObjectRange {
   readonly position: number
   readonly size: number
 }
@@ -64,14 +64,14 @@ export interface Manifest {
   readonly chunkPositions: readonly number[]
   readonly isCompressed: boolean
   readonly encryption: Encryption | undefined
-  readonly indexes: Readonly<Record<IndexKind, Piece>>
+  readonly indexes: Readonly<Record<IndexKind, ObjectRange>>
 }
 
 /**
  * Parses a manifest. Throws CorruptObjectError if it is damaged or has an unknown version.
  * @param file the name of the object, for errors
  */
-export function readManifest(bytes: Buffer, file: string): Manifest {
+export function readSegmentManifest(bytes: Buffer, file: string): Manifest {
   try {
     const json = new Json(parseJsonWith(bytes.toString(), String), '')
     refuseRepeatedNames(bytes, afterBlanks(bytes, 0, bytes.length))
@@ -127,7 +127,7 @@ function manifestOf(json: Json): Manifest {
   if ((isCompressed || encryption) && Math.min(chunkBytes, sizeInBytes) > MAX_CHUNK_BYTES) {
     throw new Error(`its chunks have ${chunkBytes} bytes, and at most ${MAX_CHUNK_BYTES} are read`)
   }
-  const piece = (kind: IndexKind): Piece => {
+  const piece = (kind: IndexKind): ObjectRange => {
     const index = json.at('segmentIndexes').at(kind)
     if (kind === 'transaction' && index.isAbsent) return { position: 0, size: 0 }
     return { position: index.at('position').int32(), size: index.at('size').int32() }

@@ -14,7 +14,7 @@ import {
   SegmentsChanged,
   snapshotFileName,
 } from '../../storage/index.ts'
-import { type Bytes, bytesOf, NO_BYTES } from '../objects/bytes.ts'
+import { type Bytes, bytesOf, EMPTY_CONTENT } from '../objects/bytes.ts'
 import type { ChainBounds, Link } from './chain.ts'
 import { type CutSegment, cutSegment } from './cut-segment.ts'
 import {
@@ -51,7 +51,7 @@ const GAP_BYTES = 64
 
 type NamedFile = readonly [name: string, file: RemoteFile]
 
-interface Shown {
+interface BuiltView {
   readonly bounds: ChainBounds
   readonly files: ReadonlyMap<string, RemoteFile>
 }
@@ -76,7 +76,7 @@ export class PartitionView {
   readonly #context: RemoteContext
   readonly #options: ViewOptions
   #log: RemoteLog | undefined
-  #shown: Shown | undefined
+  #built: BuiltView | undefined
 
   constructor(source: RemoteLogSource, context: RemoteContext, options: ViewOptions = {}) {
     this.source = source
@@ -90,11 +90,11 @@ export class PartitionView {
 
   /** The virtual files, keyed by name. They hide local files with the same names. */
   get files(): ReadonlyMap<string, RemoteFile> {
-    return this.#show().files
+    return this.#build().files
   }
 
   get remotePart(): RemotePart {
-    const { logStartOffset, endOffset } = this.#show().bounds
+    const { logStartOffset, endOffset } = this.#build().bounds
     return {
       logStartOffset,
       localLogStartOffset: logStartOffset > endOffset ? logStartOffset : endOffset,
@@ -102,8 +102,8 @@ export class PartitionView {
     }
   }
 
-  #show(): Shown {
-    if (this.#shown !== undefined) return this.#shown
+  #build(): BuiltView {
+    if (this.#built !== undefined) return this.#built
     const mayGuess = this.#options.mayGuess === true && this.#log === undefined
     const guess = mayGuess ? guessRemoteLog(this.source) : undefined
     const bounds = guess ?? this.log
@@ -111,7 +111,7 @@ export class PartitionView {
       ? guess.links.flatMap((link) => this.#guessedFiles(link, guess))
       : this.log.links.flatMap((link) => this.#linkFiles(link))
     const own = this.source.local === undefined ? this.#ownFiles(bounds) : []
-    return (this.#shown = {
+    return (this.#built = {
       bounds,
       files: new Map([...linked.map((file) => this.#orEmpty(file)), ...own]),
     })
@@ -179,7 +179,7 @@ export class PartitionView {
       const bytes = orDamage(() => file.open())
       if (!(bytes instanceof CorruptObjectError)) return bytes
       onDamage(bytes)
-      return NO_BYTES
+      return EMPTY_CONTENT
     }
     const size = (): number => {
       const known = orDamage(() => file.size())
@@ -193,7 +193,7 @@ export class PartitionView {
     const confirmed = (): RemoteSegment => {
       if (isConfirmed(segment, endOffset, guess)) return segment
       this.#log ??= remoteLogOf(this.source)
-      this.#shown = undefined
+      this.#built = undefined
       throw new SegmentsChanged()
     }
     // The sizes of all segments are requested to display progress. The size of the stored objects

@@ -12,12 +12,7 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
 import { readFramedRecord, REMOTE_LOG_CODECS } from '../../protocol/metadata-record.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
-import {
-  type FileSystem,
-  Log,
-  parsePartitionFolder,
-  partitionFolderName,
-} from '../../storage/index.ts'
+import { type FileSystem, Log, parsePartitionDir, partitionDirName } from '../../storage/index.ts'
 import type { SegmentFacts } from './remote-segment.ts'
 
 const TOPIC = '__remote_log_metadata'
@@ -46,13 +41,13 @@ export interface SegmentMetadata extends SegmentFacts {
 }
 
 /** The remote segments of one partition, keyed by segment id. */
-export type PartitionMetadata = ReadonlyMap<string, SegmentMetadata>
+export type RemotePartitionMetadata = ReadonlyMap<string, SegmentMetadata>
 
 type Segments = Map<string, Map<string, SegmentMetadata>>
 
 export class RemoteLogMetadata {
   readonly #fs: FileSystem
-  readonly #root: string
+  readonly #logDir: string
   /** The numbers of the `__remote_log_metadata` partitions that the log directory has. */
   readonly #present: readonly number[]
   /**
@@ -61,12 +56,14 @@ export class RemoteLogMetadata {
    */
   readonly #loaded = new Map<number, Segments>()
 
-  constructor(fs: FileSystem, root: string) {
+  constructor(fs: FileSystem, logDir: string) {
     this.#fs = fs
-    this.#root = root
-    this.#present = fs.list(root).flatMap((name) => {
-      const folder = parsePartitionFolder(name)
-      return folder?.topic === TOPIC && folder.suffix === undefined ? [folder.partition] : []
+    this.#logDir = logDir
+    this.#present = fs.list(logDir).flatMap((name) => {
+      const parsedName = parsePartitionDir(name)
+      return parsedName?.topic === TOPIC && parsedName.suffix === undefined
+        ? [parsedName.partition]
+        : []
     })
   }
 
@@ -74,7 +71,7 @@ export class RemoteLogMetadata {
    * Returns the remote segments of a partition, or undefined if the log directory has no record of
    * it.
    */
-  of(topicId: string, partition: number): PartitionMetadata | undefined {
+  of(topicId: string, partition: number): RemotePartitionMetadata | undefined {
     // The partition count of `__remote_log_metadata` is not known. Two guesses are tried: that all
     // its partitions are here, and the default. A wrong guess merely finds nothing.
     for (const count of [Math.max(0, ...this.#present) + 1, DEFAULT_PARTITION_COUNT]) {
@@ -97,7 +94,7 @@ export class RemoteLogMetadata {
     const segments: Segments = new Map()
     let log: Log | undefined
     try {
-      log = Log.load(join(this.#root, partitionFolderName(TOPIC, number)), {
+      log = Log.load(join(this.#logDir, partitionDirName(TOPIC, number)), {
         fs: this.#fs,
         readOnly: true,
       })

@@ -7,14 +7,14 @@ import { CorruptObjectError } from '../../base/errors.ts'
 import { type EpochEntry, LeaderEpochs, LOG_SUFFIX } from '../../storage/index.ts'
 import { REQUESTS_AT_ONCE } from '../objects/store.ts'
 import {
-  type Candidate,
+  type ChainCandidate,
   type ChainBounds,
   chainOf,
   type Link,
   newestOf,
   validEnd,
 } from './chain.ts'
-import type { PartitionMetadata } from './remote-log-metadata.ts'
+import type { RemotePartitionMetadata } from './remote-log-metadata.ts'
 import { orDamage, type RemoteSegment, type SegmentFacts } from './remote-segment.ts'
 import { historyOf } from './segment-files.ts'
 
@@ -25,14 +25,14 @@ import { historyOf } from './segment-files.ts'
 const GUESSED_FROM_SEGMENTS = 2 * REQUESTS_AT_ONCE
 
 /** The facts that a broker's local partition directory adds to the bucket. */
-export interface LocalLog {
+export interface LocalLogFacts {
   /** The checkpointed log start offset, or undefined if the log directory has none. */
   readonly logStartOffset: bigint | undefined
   /** The base offset of the first local segment. */
   readonly firstBaseOffset: bigint
   /** The partition's leader epochs, from its `leader-epoch-checkpoint`. */
   readonly history: readonly EpochEntry[]
-  readonly metadata: PartitionMetadata | undefined
+  readonly metadata: RemotePartitionMetadata | undefined
 }
 
 export interface RemoteLogSource {
@@ -43,10 +43,10 @@ export interface RemoteLogSource {
   /** All remote segments of the partition, sorted by base offset. */
   readonly segments: readonly RemoteSegment[]
   /** The local log, or undefined if the bucket is read without one. */
-  readonly local: LocalLog | undefined
+  readonly local: LocalLogFacts | undefined
 }
 
-export interface PlacedSegment extends Candidate {
+export interface PlacedSegment extends ChainCandidate {
   readonly remote: RemoteSegment
   readonly facts: SegmentFacts
 }
@@ -71,7 +71,7 @@ export function remoteLogOf(source: RemoteLogSource): RemoteLog {
   const stateOf = ({ id = '' }: RemoteSegment): string | undefined =>
     local?.metadata?.get(id)?.state
   if (local?.metadata !== undefined) {
-    const log = place(
+    const log = buildRemoteLog(
       source,
       stored.filter((each) => stateOf(each) === 'COPY_SEGMENT_FINISHED'),
     )
@@ -79,13 +79,13 @@ export function remoteLogOf(source: RemoteLogSource): RemoteLog {
     // is then examined.
     if (log.links.every(({ segment }) => segment !== undefined)) return log
   }
-  return place(
+  return buildRemoteLog(
     source,
     stored.filter((each) => stateOf(each)?.startsWith('DELETE') !== true),
   )
 }
 
-function place(
+function buildRemoteLog(
   { segments, local }: RemoteLogSource,
   readable: readonly RemoteSegment[],
 ): RemoteLog {
@@ -133,7 +133,7 @@ function placed(remote: RemoteSegment, facts: SegmentFacts): PlacedSegment {
 }
 
 function boundsOf(
-  local: LocalLog | undefined,
+  local: LocalLogFacts | undefined,
   bucket: {
     readonly first: RemoteSegment | undefined
     readonly newest: PlacedSegment | undefined
@@ -223,7 +223,7 @@ export function isConfirmed(
  * Returns the damage in the objects of a segment that shows without reading its records, or
  * undefined if there is none.
  */
-export function damageOf(segment: RemoteSegment): CorruptObjectError | undefined {
+export function remoteSegmentDamage(segment: RemoteSegment): CorruptObjectError | undefined {
   return orDamage(() => {
     segment.checkObjects()
     segment.facts()
@@ -248,7 +248,7 @@ export function gapError(
     gap.baseOffset
   const [cause] = segments
     .filter((segment) => isInGap(segment) && segment.baseOffset >= last)
-    .flatMap((segment) => damageOf(segment) ?? [])
+    .flatMap((segment) => remoteSegmentDamage(segment) ?? [])
   const [id] =
     [...(local?.metadata ?? [])].find(
       ([, each]) =>

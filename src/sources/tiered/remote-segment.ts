@@ -4,7 +4,7 @@ import type { ByteCache } from '../objects/byte-cache.ts'
 import type { Bytes } from '../objects/bytes.ts'
 import type { CachedStore, Location } from '../objects/cached-store.ts'
 import type { ObjectReader } from '../objects/object-reader.ts'
-import { keyIn, type StoredObject } from '../objects/store.ts'
+import { joinKey, type StoredObject } from '../objects/store.ts'
 import type { RemoteKeys } from './encryption.ts'
 import type { ObjectName } from './object-names.ts'
 
@@ -62,7 +62,7 @@ export abstract class RemoteSegment {
     this.id = name.segmentId
     this.store = dir.store
     this.context = context
-    this.#stem = keyIn(dir.key, name.stem)
+    this.#stem = joinKey(dir.key, name.stem)
   }
 
   /** The suffix of the object that is uploaded last. */

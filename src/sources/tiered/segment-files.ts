@@ -17,7 +17,7 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
-import { bufferOf, type Bytes, NO_BYTES } from '../objects/bytes.ts'
+import { bufferOf, type Bytes, EMPTY_CONTENT } from '../objects/bytes.ts'
 import { type Mounted, type MountedFile, ReadOnlyMount } from '../objects/read-only-mount.ts'
 import type { IndexKind, RemoteSegment } from './remote-segment.ts'
 
@@ -50,7 +50,7 @@ export function remoteFile(
   return { kind: 'file', size: () => open().size, mtimeMs: segment?.modifiedMs ?? 0, open, object }
 }
 
-export const EMPTY_FILE: RemoteFile = remoteFile(() => NO_BYTES)
+export const EMPTY_FILE: RemoteFile = remoteFile(() => EMPTY_CONTENT)
 
 export function segmentFileName(baseOffset: bigint, suffix: string): string {
   return logFileName(baseOffset).slice(0, -LOG_SUFFIX.length) + suffix
@@ -59,7 +59,7 @@ export function segmentFileName(baseOffset: bigint, suffix: string): string {
 /**
  * Returns a whole segment and its indexes, keyed by the names that Kafka gives them on the disk.
  */
-export function segmentFiles(segment: RemoteSegment): Map<string, RemoteFile> {
+export function remoteSegmentFiles(segment: RemoteSegment): Map<string, RemoteFile> {
   const { baseOffset } = segment
   const files = new Map([[logFileName(baseOffset), remoteFile(() => segment.log(), segment)]])
   for (const [kind, suffix] of Object.entries(INDEX_SUFFIXES) as [IndexKind, string][]) {
@@ -82,7 +82,7 @@ export function withDirectory(dir: string, files: ReadonlyMap<string, MountedFil
 
 /** Opens a remote segment as a read-only `LogSegment`. It need not be closed. */
 export function openSegment(segment: RemoteSegment): LogSegment {
-  const fs = withDirectory(SCRATCH_DIR, segmentFiles(segment))
+  const fs = withDirectory(SCRATCH_DIR, remoteSegmentFiles(segment))
   return LogSegment.open(readingContext(fs, SCRATCH_DIR), segment.baseOffset)
 }
 

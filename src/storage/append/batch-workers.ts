@@ -13,8 +13,8 @@ import type { CompressionType } from '../../records/compression.ts'
 import { COMPRESSED_PER_STEP } from '../segments/unpacking.ts'
 import { BYTES_PER_STEP } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
-import { PreparationQueue, type Requester } from './preparation-queue.ts'
-import type { SentAppend } from './preparation-worker.ts'
+import { PreparationQueue, type JobRequester } from './preparation-queue.ts'
+import type { SerializedAppend } from './preparation-worker.ts'
 import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
 /**
@@ -36,7 +36,7 @@ const ALWAYS_ORDINARY_BYTES = 1024 * 1024
 /** The most record headers in an ordinary batch. */
 const ORDINARY_HEADERS = 200_000
 /** The most records and headers, together, in an ordinary batch that has to be rebuilt. */
-const ORDINARY_ITEMS = 100_000
+const ORDINARY_REBUILT_ITEMS = 100_000
 /** The most bytes of records in an ordinary batch that has to be compressed. */
 const ORDINARY_COMPRESSED_BYTES = 1024 * 1024
 
@@ -69,24 +69,26 @@ export class BatchWorkers implements BatchCodecs {
   async prepare(
     bytes: Buffer,
     params: PreparationParams,
-    requester?: Requester,
+    requester?: JobRequester,
   ): Promise<PreparedAppend | undefined> {
     const attempt = (
       queue: PreparationQueue,
       limited?: PreparationParams,
-    ): Promise<SentAppend | undefined> =>
+    ): Promise<SerializedAppend | undefined> =>
       queue.run(
         { work: 'prepare', bytes, params: limited ?? params },
         requester,
         limited && 'ordinary',
       )
-    const slowly = (): Promise<SentAppend | undefined> =>
-      attempt(this.#slow, ordinary(bytes, params, ORDINARY_COMPRESSED_BYTES)).catch(
+    const runInSlowQueue = (): Promise<SerializedAppend | undefined> =>
+      attempt(this.#slow, withOrdinaryLimits(bytes, params, ORDINARY_COMPRESSED_BYTES)).catch(
         ifTooLarge(() => attempt(this.#slow)),
       )
     const prepared = await (['producer', 'none'].includes(params.config.compressionType)
-      ? attempt(this.#quick, ordinary(bytes, params, COMPRESSED_PER_STEP)).catch(ifTooLarge(slowly))
-      : slowly())
+      ? attempt(this.#quick, withOrdinaryLimits(bytes, params, COMPRESSED_PER_STEP)).catch(
+          ifTooLarge(runInSlowQueue),
+        )
+      : runInSlowQueue())
     return prepared && { ...prepared, bytes: asBuffer(prepared.bytes) }
   }
 
@@ -102,7 +104,7 @@ export class BatchWorkers implements BatchCodecs {
   ): Promise<Buffer> {
     const own = zeroedBuffer(bytes.length)
     for (let at = 0; at < bytes.length; at += BYTES_PER_STEP) {
-      if (at > 0) await new Promise((goOn) => setImmediate(goOn))
+      if (at > 0) await new Promise((resolve) => setImmediate(resolve))
       own.set(bytes.subarray(at, at + BYTES_PER_STEP), at)
     }
     return asBuffer(
@@ -118,7 +120,7 @@ export class BatchWorkers implements BatchCodecs {
    * when `signal` is aborted rejects with CompressionFailedError.
    * @param topic the topic of the client's appends; topics take turns in the queues
    */
-  until(
+  forClient(
     signal: AbortSignal | undefined,
     topic?: string,
   ): BatchCodecs & Pick<BatchWorkers, 'prepare'> {
@@ -137,7 +139,7 @@ export class BatchWorkers implements BatchCodecs {
 }
 
 /** Returns `params` with their limits lowered to those of an ordinary batch. */
-function ordinary(
+function withOrdinaryLimits(
   { length }: Buffer,
   params: PreparationParams,
   compressedBytes: number,
@@ -151,7 +153,7 @@ function ordinary(
       compressedBytes,
       batchHeaders: ORDINARY_HEADERS,
       ...bounds,
-      rebuiltItems: Math.min(bounds.rebuiltItems, ORDINARY_ITEMS),
+      rebuiltItems: Math.min(bounds.rebuiltItems, ORDINARY_REBUILT_ITEMS),
     },
   }
 }

@@ -95,7 +95,7 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
   let lastOffsetOfFirstBatch = -1n
   let maxTimestamp = NO_TIMESTAMP
   let sourceCompression: CompressionType = 'none'
-  for (const batch of loneBatch(bytes) ?? batchesIn(bytes)) {
+  for (const batch of singleBatch(bytes) ?? batchesIn(bytes)) {
     if (batch.magic >= 2 && origin === 'client' && batch.baseOffset !== 0n) {
       throw new InvalidRecordError(
         `a producer's batch has base offset ${batch.baseOffset} instead of 0`,
@@ -151,7 +151,7 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
  * Returns the one batch of `bytes` if they are exactly one v2 batch, as a producer's append is.
  * Otherwise it returns undefined, and the caller must iterate over the batches.
  */
-function loneBatch(bytes: Buffer): readonly RecordBatch[] | undefined {
+function singleBatch(bytes: Buffer): readonly RecordBatch[] | undefined {
   if (bytes.length < RECORD_BATCH_OVERHEAD) return undefined
   const batch = new RecordBatch(bytes, undefined, 0)
   return batch.magic === MAGIC_VALUE_V2 && batch.sizeInBytes === bytes.length ? [batch] : undefined

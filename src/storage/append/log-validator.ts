@@ -94,7 +94,7 @@ interface RecordFault {
 }
 
 /** The number of record errors that the message for the whole batch lists. */
-const SHOWN_RECORD_ERRORS = 3
+const LISTED_RECORD_ERRORS = 3
 
 const LOG_APPEND_TIME_BIT = 0x08
 /** The attribute bits that Kafka keeps when it rewrites a batch's attributes. */
@@ -158,12 +158,12 @@ function limits({ maxDecompressedBytes, bounds }: ValidationParams): ReadRecords
  * `bounds.rebuiltItems`.
  */
 function recordsToRebuild(batch: Batch, params: ValidationParams): Iterable<LogRecord> {
-  const most = params.bounds?.rebuiltItems ?? Infinity
+  const maxItems = params.bounds?.rebuiltItems ?? Infinity
   let items = 0
   const accepts = ({ headersCount }: RecordCursor): boolean => {
-    if ((items += 1 + headersCount) <= most) return true
+    if ((items += 1 + headersCount) <= maxItems) return true
     throw new DecompressedTooLargeError(
-      `a batch that has to be rebuilt has more than ${most} records and headers`,
+      `a batch that has to be rebuilt has more than ${maxItems} records and headers`,
       { ...batch.place, hint: 'make batches smaller, or give the topic compression.type=producer' },
     )
   }
@@ -206,7 +206,7 @@ function validateBatch(first: Batch, batch: Batch, origin: AppendOrigin): void {
   }
 }
 
-type PlacedFault = RecordFault & { readonly index: number }
+type IndexedFault = RecordFault & { readonly index: number }
 
 interface CheckedRecords {
   readonly count: number
@@ -221,8 +221,8 @@ interface CheckedRecords {
  */
 class RecordErrors {
   #count = 0
-  #first: PlacedFault | undefined
-  #timestamp: PlacedFault | undefined
+  #first: IndexedFault | undefined
+  #timestamp: IndexedFault | undefined
   readonly #records: { batchIndex: number; message: string }[] = []
   readonly #batch: Batch
   readonly #params: ValidationParams
@@ -302,13 +302,13 @@ class RecordErrors {
     if (this.#timestamp !== undefined) {
       return { message: 'One or more records have been rejected due to invalid timestamp', records }
     }
-    const shown = records
-      .slice(0, SHOWN_RECORD_ERRORS)
+    const listedErrors = records
+      .slice(0, LISTED_RECORD_ERRORS)
       .map(
         ({ batchIndex, message }) => `RecordError(batchIndex=${batchIndex}, message='${message}')`,
       )
     return {
-      message: `One or more records have been rejected due to ${this.#count} record errors in total, and only showing the first three errors at most: [${shown.join(', ')}]`,
+      message: `One or more records have been rejected due to ${this.#count} record errors in total, and only showing the first three errors at most: [${listedErrors.join(', ')}]`,
       records,
     }
   }
@@ -441,13 +441,13 @@ function rebuild(first: Batch, records: readonly LogRecord[], params: Validation
     partitionLeaderEpoch: params.partitionLeaderEpoch,
   })
   for (const record of records) builder.append(record.timestamp, record)
-  const most = params.bounds?.compressedBytes ?? Infinity
+  const maxCompressedBytes = params.bounds?.compressedBytes ?? Infinity
   if (
     params.targetCompression !== 'none' &&
-    builder.uncompressedSize - RECORD_BATCH_OVERHEAD > most
+    builder.uncompressedSize - RECORD_BATCH_OVERHEAD > maxCompressedBytes
   ) {
     throw new DecompressedTooLargeError(
-      `more than ${most} bytes have to be compressed`,
+      `more than ${maxCompressedBytes} bytes have to be compressed`,
       first.place,
     )
   }

@@ -7,7 +7,7 @@ import { int64NumberAt, int64ToNumber } from '../../base/bytes/int64.ts'
 import type { ReadRecordsOptions } from '../../records/batch.ts'
 import { BASE_TIMESTAMP_POSITION, OFFSET_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
-import { summaryOf } from '../../records/record-summary.ts'
+import { recordSummaryOf } from '../../records/record-summary.ts'
 
 /**
  * The largest magnitude of a time in this check. The sum of two such values is still exact as a
@@ -50,7 +50,7 @@ export function checkOrdinaryRecords(
   if (before === undefined || after === undefined) return undefined
   const { count } = batch
   if (count <= 0 || int64NumberAt(batch.buffer, OFFSET_POSITION) !== 0) return undefined
-  const { minDelta, maxDelta, hasNullKeys, isConsecutive } = summaryOf(batch, rules)
+  const { minDelta, maxDelta, hasNullKeys, isConsecutive } = recordSummaryOf(batch, rules)
   if (Math.max(-minDelta, maxDelta) > MAX_EXACT_MS || (rules.compact && hasNullKeys))
     return undefined
   const oldest = base + minDelta

@@ -14,21 +14,21 @@ import {
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { clearTimeout, performance, setImmediate, setTimeout } from '../../base/platform/timers.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
-import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
+import type { PreparationAnswer, PreparationTask, SerializedAppend } from './preparation-worker.ts'
 
 /** The client on whose behalf a job runs. */
-export interface Requester {
+export interface JobRequester {
   /** Once this signal is aborted, none of the client's waiting jobs is started. */
   readonly signal?: AbortSignal | undefined
   /** The topic of the job. Topics take turns, and all jobs without a topic count as one topic. */
   readonly topic?: string | undefined
 }
 
-interface Job extends Pick<Requester, 'signal'> {
+interface Job extends Pick<JobRequester, 'signal'> {
   /** An ordinary job runs under size limits that keep it short. A huge job may take seconds. */
   readonly kind: 'ordinary' | 'huge'
-  readonly order: PreparationOrder
-  readonly done: (result: SentAppend | Uint8Array | undefined) => void
+  readonly task: PreparationTask
+  readonly done: (result: SerializedAppend | Uint8Array | undefined) => void
   readonly failed: (error: unknown) => void
 }
 
@@ -38,7 +38,7 @@ interface Job extends Pick<Requester, 'signal'> {
  * and does not keep the process alive.
  */
 export class PreparationQueue {
-  readonly #waiting: Record<Job['kind'], FairQueue<Requester['topic'], Job>> = {
+  readonly #waiting: Record<Job['kind'], FairQueue<JobRequester['topic'], Job>> = {
     ordinary: new FairQueue(),
     huge: new FairQueue(),
   }
@@ -59,47 +59,47 @@ export class PreparationQueue {
     this.#maxMs = maxMs
   }
 
-  run<Result extends SentAppend | Uint8Array | undefined>(
-    order: PreparationOrder,
-    { signal, topic }: Requester = {},
+  run<Result extends SerializedAppend | Uint8Array | undefined>(
+    task: PreparationTask,
+    { signal, topic }: JobRequester = {},
     kind: Job['kind'] = 'huge',
   ): Promise<Result> {
     return new Promise((resolve, failed) => {
-      if (signal?.aborted === true) return failed(unwanted())
+      if (signal?.aborted === true) return failed(cancelledError())
       this.#waiting[kind].push(topic, {
         signal,
         kind,
-        order,
+        task,
         done: (result) => resolve(result as Result),
         failed,
       })
-      this.#next()
+      this.#startNext()
     })
   }
 
   /** Ends the thread, and rejects the running job and all waiting ones. */
   close(): void {
-    const error = unwanted('the broker stops')
+    const error = cancelledError('the broker stops')
     for (const jobs of Object.values(this.#waiting))
       while (!jobs.isEmpty) jobs.shift()?.failed(error)
     this.#stop(error)
   }
 
-  #next(): void {
+  #startNext(): void {
     if (this.#current !== undefined) return
     const { ordinary, huge } = this.#waiting
     if (ordinary.isEmpty || huge.isEmpty) this.#hugeLeadMs = 0
     const job = (!ordinary.isEmpty && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
-    if (job.signal?.aborted === true) return this.#skip(job, unwanted())
-    const { order } = job
+    if (job.signal?.aborted === true) return this.#skip(job, cancelledError())
+    const { task } = job
     try {
       this.#worker ??= this.#start()
       // The request's bytes are copied only now, so that a waiting job takes no extra memory.
-      const bytes = order.work === 'prepare' ? lastingCopy(order.bytes) : order.bytes
-      this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
+      const bytes = task.work === 'prepare' ? lastingCopy(task.bytes) : task.bytes
+      this.#worker.postMessage({ ...task, bytes }, [bytes.buffer as ArrayBuffer])
     } catch (cause) {
-      return this.#skip(job, noThread(cause))
+      return this.#skip(job, noThreadError(cause))
     }
     this.#current = job
     this.#startClock()
@@ -111,7 +111,7 @@ export class PreparationQueue {
    */
   #startClock(): void {
     this.#startedAt = performance.now()
-    if (!this.#isReady || this.#current?.order.work !== 'prepare') return
+    if (!this.#isReady || this.#current?.task.work !== 'prepare') return
     this.#timer = setTimeout(() => {
       this.#stop(
         new ResourceUnavailableError(`the batch took more than ${this.#maxMs} ms to decompress`),
@@ -123,7 +123,7 @@ export class PreparationQueue {
     job.failed(error)
     // The next job starts in a later turn of the event loop, because thousands of jobs may be
     // skipped in a row.
-    setImmediate(() => this.#next())
+    setImmediate(() => this.#startNext())
   }
 
   #start(): Worker {
@@ -134,20 +134,20 @@ export class PreparationQueue {
     worker.on('message', (answer: PreparationAnswer | 'ready') => {
       // A worker that was terminated may still deliver an answer.
       if (worker !== this.#worker) return
-      if (answer !== 'ready') return this.#answered(answer)
+      if (answer !== 'ready') return this.#onAnswer(answer)
       this.#isReady = true
       this.#startClock()
     })
     const fail = (cause: unknown): void => {
-      if (worker === this.#worker) this.#stop(noThread(cause))
+      if (worker === this.#worker) this.#stop(noThreadError(cause))
     }
     worker.on('error', fail).on('exit', (status) => fail(`it ended with status ${status}`))
     worker.unref()
     return worker
   }
 
-  #answered(answer: PreparationAnswer): void {
-    const job = this.#take()
+  #onAnswer(answer: PreparationAnswer): void {
+    const job = this.#finishCurrent()
     if ('refusal' in answer) {
       const { code, message, options } = answer.refusal
       job?.failed(new KafkatsError(code, message, options))
@@ -155,10 +155,10 @@ export class PreparationQueue {
       const { message, hint } = answer.machineFailure
       job?.failed(new ResourceUnavailableError(message, { hint }))
     } else job?.done(answer.result)
-    this.#next()
+    this.#startNext()
   }
 
-  #take(): Job | undefined {
+  #finishCurrent(): Job | undefined {
     clearTimeout(this.#timer)
     const job = this.#current
     this.#current = undefined
@@ -173,8 +173,8 @@ export class PreparationQueue {
   #stop(error: KafkatsError): void {
     void this.#worker?.terminate()
     this.#worker = undefined
-    this.#take()?.failed(error)
-    this.#next()
+    this.#finishCurrent()?.failed(error)
+    this.#startNext()
   }
 }
 
@@ -182,11 +182,11 @@ export class PreparationQueue {
  * Returns the error for a job that was cancelled. The batch may be intact, so the error code tells
  * a client to send it again.
  */
-function unwanted(message = 'nobody waits for the batch any more'): CompressionFailedError {
+function cancelledError(message = 'nobody waits for the batch any more'): CompressionFailedError {
   return new CompressionFailedError(message, { kafkaError: 'REQUEST_TIMED_OUT' })
 }
 
-function noThread(cause: unknown): ResourceUnavailableError {
+function noThreadError(cause: unknown): ResourceUnavailableError {
   return new ResourceUnavailableError(`no thread can decompress the batch: ${messageOf(cause)}`, {
     cause,
   })

@@ -12,7 +12,7 @@ import { prepareAppend, type PreparationParams, type PreparedAppend } from './pr
 import { collectBuffersAbove } from '../../base/platform/collect-buffers.ts'
 
 /** A message to the worker, which says what to do with `bytes`. */
-export type PreparationOrder = { readonly bytes: Uint8Array } & (
+export type PreparationTask = { readonly bytes: Uint8Array } & (
   | { readonly work: 'prepare'; readonly params: PreparationParams }
   | { readonly work: 'compress'; readonly type: CompressionType }
   | { readonly work: 'decompress'; readonly type: CompressionType; readonly origin: BatchOrigin }
@@ -22,7 +22,7 @@ export type PreparationOrder = { readonly bytes: Uint8Array } & (
  * A {@link PreparedAppend} in a message between threads, where its Buffer becomes a plain
  * Uint8Array.
  */
-export type SentAppend = Omit<PreparedAppend, 'bytes'> & { readonly bytes: Uint8Array }
+export type SerializedAppend = Omit<PreparedAppend, 'bytes'> & { readonly bytes: Uint8Array }
 
 /**
  * The worker's answer: the result, a failure of the machine (such as a lack of memory), or the
@@ -30,7 +30,7 @@ export type SentAppend = Omit<PreparedAppend, 'bytes'> & { readonly bytes: Uint8
  * class between threads.
  */
 export type PreparationAnswer =
-  | { readonly result: SentAppend | Uint8Array | undefined }
+  | { readonly result: SerializedAppend | Uint8Array | undefined }
   | { readonly machineFailure: Pick<KafkatsError, 'message' | 'hint'> }
   | {
       readonly refusal: {
@@ -49,8 +49,8 @@ const GARBAGE_BYTES = 64 * 1024 * 1024
  * Handles the tasks one at a time, and answers each in order. The memory of a result is
  * transferred, not copied.
  */
-parentPort?.on('message', (order: PreparationOrder) => {
-  const answer = answerTo(order)
+parentPort?.on('message', (task: PreparationTask) => {
+  const answer = answerTo(task)
   const result = 'result' in answer ? answer.result : undefined
   const bytes = result instanceof Uint8Array ? result : result?.bytes
   parentPort?.postMessage(answer, bytes === undefined ? [] : [bytes.buffer as ArrayBuffer])
@@ -58,12 +58,12 @@ parentPort?.on('message', (order: PreparationOrder) => {
 })
 parentPort?.postMessage('ready')
 
-function answerTo(order: PreparationOrder): PreparationAnswer {
-  const bytes = Buffer.from(order.bytes.buffer, order.bytes.byteOffset, order.bytes.length)
+function answerTo(task: PreparationTask): PreparationAnswer {
+  const bytes = Buffer.from(task.bytes.buffer, task.bytes.byteOffset, task.bytes.length)
   try {
-    switch (order.work) {
+    switch (task.work) {
       case 'prepare': {
-        const prepared = prepareAppend(bytes, order.params)
+        const prepared = prepareAppend(bytes, task.params)
         if (prepared === undefined || prepared.bytes.buffer === bytes.buffer) {
           return { result: prepared }
         }
@@ -72,13 +72,13 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
       // The result is copied, as above, because it may be in memory that belongs to the codec and
       // must not be transferred.
       case 'compress':
-        return { result: lastingCopy(compress(order.type, bytes)) }
+        return { result: lastingCopy(compress(task.type, bytes)) }
       case 'decompress': {
-        const result = decompress(order.type, bytes, order.origin)
+        const result = decompress(task.type, bytes, task.origin)
         // gzip and zstd can expand a few KB to 100 MB. A large result of theirs has memory of its
         // own, which can be transferred without a copy.
-        const isOwn = ['gzip', 'zstd'].includes(order.type) && result.length > Buffer.poolSize
-        return { result: isOwn ? result : lastingCopy(result) }
+        const hasOwnMemory = ['gzip', 'zstd'].includes(task.type) && result.length > Buffer.poolSize
+        return { result: hasOwnMemory ? result : lastingCopy(result) }
       }
     }
   } catch (error) {

@@ -13,10 +13,10 @@ export type OffsetLookup = Pick<ReadonlyMap<string, bigint>, 'get'>
  * Matches the partition directory names whose checkpoint line is parsed to the same name again.
  * `orders-00`, for example, would come back as `orders-0`.
  */
-const PLAIN_FOLDER = /^[\w.-]+-(0|[1-9]\d*)$/
+const CANONICAL_DIR_NAME = /^[\w.-]+-(0|[1-9]\d*)$/
 
 /** The state that a parsed file shares with all contents that were derived from it by `with`. */
-interface Origin {
+interface ParsedFile {
   readonly offsets: ReadonlyMap<string, bigint>
   /**
    * Each changed partition's index into `#changed`. An array is much cheaper to copy than a map.
@@ -36,7 +36,7 @@ interface Origin {
 export class CheckpointContents implements OffsetLookup {
   readonly bytes: Buffer
   readonly #lineCount: number
-  readonly #origin: Origin
+  readonly #parsedFile: ParsedFile
   /**
    * The offsets that differ from the parsed file, at the positions of `ParsedFile.indexes`. Null
    * stands for a line that was removed.
@@ -46,12 +46,12 @@ export class CheckpointContents implements OffsetLookup {
   private constructor(
     bytes: Buffer,
     lineCount: number,
-    origin: Origin,
+    parsedFile: ParsedFile,
     changed: readonly (bigint | null)[],
   ) {
     this.bytes = bytes
     this.#lineCount = lineCount
-    this.#origin = origin
+    this.#parsedFile = parsedFile
     this.#changed = changed
   }
 
@@ -69,10 +69,10 @@ export class CheckpointContents implements OffsetLookup {
     )
   }
 
-  get(folder: string): bigint | undefined {
-    const index = this.#origin.indexes.get(folder)
+  get(dirName: string): bigint | undefined {
+    const index = this.#parsedFile.indexes.get(dirName)
     const changed = index === undefined ? undefined : this.#changed[index]
-    return changed === null ? undefined : (changed ?? this.#origin.offsets.get(folder))
+    return changed === null ? undefined : (changed ?? this.#parsedFile.offsets.get(dirName))
   }
 
   /**
@@ -82,15 +82,15 @@ export class CheckpointContents implements OffsetLookup {
    * @returns undefined if the file or the name is not in canonical form, so that the caller has to
    * encode the whole file
    */
-  with(folder: string, offset: bigint | undefined): CheckpointContents | undefined {
+  with(dirName: string, offset: bigint | undefined): CheckpointContents | undefined {
     const { bytes } = this
-    const origin = this.#origin
-    origin.isCanonical ??= offsetCheckpointBytes(origin.offsets).equals(bytes)
-    if (!origin.isCanonical || !PLAIN_FOLDER.test(folder)) return undefined
-    const before = this.get(folder)
+    const parsedFile = this.#parsedFile
+    parsedFile.isCanonical ??= offsetCheckpointBytes(parsedFile.offsets).equals(bytes)
+    if (!parsedFile.isCanonical || !CANONICAL_DIR_NAME.test(dirName)) return undefined
+    const before = this.get(dirName)
     if (before === offset) return this
-    const oldLine = before === undefined ? '' : offsetLine(folder, before)
-    const newLine = offset === undefined ? '' : offsetLine(folder, offset)
+    const oldLine = before === undefined ? '' : offsetLine(dirName, before)
+    const newLine = offset === undefined ? '' : offsetLine(dirName, offset)
     const at = oldLine === '' ? bytes.length : bytes.indexOf(`\n${oldLine}`) + 1
     const lineCount = this.#lineCount + Number(oldLine === '') - Number(newLine === '')
     const pieces = [
@@ -99,10 +99,10 @@ export class CheckpointContents implements OffsetLookup {
       Buffer.from(newLine),
       bytes.subarray(at + oldLine.length),
     ]
-    const index = origin.indexes.get(folder) ?? origin.indexes.size
-    origin.indexes.set(folder, index)
+    const index = parsedFile.indexes.get(dirName) ?? parsedFile.indexes.size
+    parsedFile.indexes.set(dirName, index)
     const changed = this.#changed.slice()
     changed[index] = offset ?? null
-    return new CheckpointContents(Buffer.concat(pieces), lineCount, origin, changed)
+    return new CheckpointContents(Buffer.concat(pieces), lineCount, parsedFile, changed)
   }
 }

@@ -58,19 +58,19 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
   const { logStartOffset: start = 0n, cleanerOffset, compactedBelow, batches } = stored
   const inPlace = batches.filter((batch) => endPositionOf(fs, dir, batch) !== undefined)
   const end = highest(0n, ...inPlace.map(({ lastOffset }) => lastOffset + 1n))
-  const isStart = start <= end || isStartWithoutBatch(fs, dir, start)
+  const isStartConfirmed = start <= end || isStartConfirmedWithoutBatch(fs, dir, start)
   const upToEnd = (offset: bigint | undefined): bigint | undefined =>
     offset === undefined || end === 0n ? undefined : lowest(offset, end)
   // A truncation can leave a compacted log without a batch that reaches `compactedBelow`, and then
   // the file identifies no such batch. The base offset of the active segment bounds the offset
   // instead.
-  const isUnnamed =
+  const lacksConfirmingBatch =
     compactedBelow !== undefined &&
     batches.every(({ lastOffset }) => lastOffset + 1n < compactedBelow)
   return {
-    logStartOffset: isStart ? stored.logStartOffset : undefined,
+    logStartOffset: isStartConfirmed ? stored.logStartOffset : undefined,
     cleanerOffset: upToEnd(cleanerOffset),
-    compactedBelow: isUnnamed
+    compactedBelow: lacksConfirmingBatch
       ? lowest(compactedBelow, ifIntact(() => segmentBases(fs, dir).at(-1)) ?? 0n)
       : upToEnd(compactedBelow),
   }
@@ -84,7 +84,7 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
  * leader epoch confirms it then, because a truncation below the start would have removed that
  * entry.
  */
-function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
+function isStartConfirmedWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
   const bases = segmentBases(fs, dir)
   if (bases.every((base) => base >= start)) return true
   return knownEpochs(fs, dir)[0]?.startOffset === start && bases.some((base) => base >= start)

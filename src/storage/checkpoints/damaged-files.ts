@@ -33,7 +33,7 @@ export interface DamagedFile {
 type Reader = (fs: FileSystem, path: string) => unknown
 
 /** The files of a log directory that hold an offset for each partition. */
-export const ROOT_CHECKPOINTS = [
+export const LOG_DIR_CHECKPOINTS = [
   RECOVERY_POINT_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
@@ -44,7 +44,7 @@ export const ROOT_CHECKPOINTS = [
  * Returns why a file cannot be read, whether its contents or the disk are at fault. Returns
  * undefined if the file is readable or missing.
  */
-export function damageOf(fs: FileSystem, path: string, read: Reader): string | undefined {
+export function readFailureOf(fs: FileSystem, path: string, read: Reader): string | undefined {
   return failureOf(fs, path, read)?.message
 }
 
@@ -96,18 +96,20 @@ export interface SideFiles {
 export function readSideFiles(fs: FileSystem, dir: string): SideFiles {
   let latestEpoch: number | undefined
   let topicId: string | undefined
-  const ofEpochs = damaged(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME), (_, path) => {
+  const damagedEpochs = damaged(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME), (_, path) => {
     latestEpoch = LeaderEpochs.parse(readCheckpointBytes(fs, path), path).latestEpoch
   })
-  const ofId = damaged(fs, pathIn(dir, PARTITION_METADATA_NAME), (_, path) => {
+  const damagedMetadata = damaged(fs, pathIn(dir, PARTITION_METADATA_NAME), (_, path) => {
     topicId = readPartitionMetadata(fs, path).topicId
   })
-  return { latestEpoch, topicId, damaged: [...ofEpochs, ...ofId] }
+  return { latestEpoch, topicId, damaged: [...damagedEpochs, ...damagedMetadata] }
 }
 
 /** Returns the files of {@link LOG_DIR_CHECKPOINTS} that exist and cannot be read. */
-export function damagedRootFiles(fs: FileSystem, root: string): readonly DamagedFile[] {
-  return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, pathIn(root, name), rereadOffsetCheckpoint))
+export function damagedLogDirFiles(fs: FileSystem, logDir: string): readonly DamagedFile[] {
+  return LOG_DIR_CHECKPOINTS.flatMap((name) =>
+    damaged(fs, pathIn(logDir, name), rereadOffsetCheckpoint),
+  )
 }
 
 function damaged(fs: FileSystem, file: string, read: Reader): DamagedFile[] {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
+import { checkpointedName, isCheckpointedDir } from '../files/names.ts'
 import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
@@ -24,9 +24,13 @@ export const END_CHECKPOINT_NAMES = [
  * Returns the offset of a partition in the checkpoint at `path`. Returns undefined if the partition
  * has no line, or the file is missing or damaged.
  */
-export function findCheckpointed(fs: FileSystem, path: string, folder: string): bigint | undefined {
-  if (!isCheckpointedFolder(folder) || !fs.exists(path)) return undefined
-  return ifIntact(() => rereadOffsetCheckpoint(fs, path).get(checkpointedName(folder)))
+export function findCheckpointed(
+  fs: FileSystem,
+  path: string,
+  dirName: string,
+): bigint | undefined {
+  if (!isCheckpointedDir(dirName) || !fs.exists(path)) return undefined
+  return ifIntact(() => rereadOffsetCheckpoint(fs, path).get(checkpointedName(dirName)))
 }
 
 /**
@@ -36,14 +40,14 @@ export function findCheckpointed(fs: FileSystem, path: string, folder: string): 
  */
 export function lowerEndCheckpoints(
   fs: FileSystem,
-  { root, folder }: { readonly root: string; readonly folder: string },
+  { logDir, dirName }: { readonly logDir: string; readonly dirName: string },
   endOffset: bigint,
 ): void {
   for (const name of END_CHECKPOINT_NAMES) {
-    const path = join(root, name)
-    if ((findCheckpointed(fs, path, folder) ?? 0n) <= endOffset) continue
+    const path = join(logDir, name)
+    if ((findCheckpointed(fs, path, dirName) ?? 0n) <= endOffset) continue
     try {
-      setCheckpointedOffsets(fs, path, new Map([[checkpointedName(folder), endOffset]]))
+      setCheckpointedOffsets(fs, path, new Map([[checkpointedName(dirName), endOffset]]))
     } catch (error) {
       // A full disk is ignored, because a truncation must remain a way to free space.
       if (!isOutOfSpace(error)) throw error
@@ -54,10 +58,10 @@ export function lowerEndCheckpoints(
 /** Whether {@link lowerEndCheckpoints} would change a file. */
 export function isCheckpointedBeyond(
   fs: FileSystem,
-  { root, folder }: { readonly root: string; readonly folder: string },
+  { logDir, dirName }: { readonly logDir: string; readonly dirName: string },
   endOffset: bigint,
 ): boolean {
   return END_CHECKPOINT_NAMES.some(
-    (name) => (findCheckpointed(fs, join(root, name), folder) ?? 0n) > endOffset,
+    (name) => (findCheckpointed(fs, join(logDir, name), dirName) ?? 0n) > endOffset,
   )
 }

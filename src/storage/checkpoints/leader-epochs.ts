@@ -8,7 +8,7 @@ import {
   parseCheckpoint,
   parseInt32,
   parseInt64,
-  quoted,
+  quoteDamagedText,
   readCheckpoint,
   readCheckpointBytes,
   writeCheckpoint,
@@ -56,7 +56,7 @@ export class LeaderEpochs {
    * The entries that {@link writeAhead} has put in the file and that are not assigned yet, in
    * reverse order.
    */
-  #ahead: EpochEntry[] = []
+  #writtenAhead: EpochEntry[] = []
   readonly #write: (entries: readonly EpochEntry[]) => void
 
   /**
@@ -134,11 +134,11 @@ export class LeaderEpochs {
    * @throws InvalidArgumentError if either is negative
    */
   assign(epoch: number, startOffset: bigint): void {
-    const next = this.#ahead.at(-1)
+    const next = this.#writtenAhead.at(-1)
     if (next?.epoch === epoch && next.startOffset === startOffset) {
       this.#entries.push(next)
-      this.#ahead.pop()
-      this.#isFileBehind = this.#ahead.length > 0
+      this.#writtenAhead.pop()
+      this.#isFileBehind = this.#writtenAhead.length > 0
     } else if (this.#assignsLater) this.assignLater(epoch, startOffset)
     else if (this.#assign(epoch, startOffset)) this.#save()
   }
@@ -151,11 +151,11 @@ export class LeaderEpochs {
    * @internal
    */
   writeAhead(coming: readonly EpochEntry[]): void {
-    this.#ahead = []
+    this.#writtenAhead = []
     this.#isWritten = false
     this.#isFileBehind = true
     this.#write([...this.#entries, ...coming])
-    this.#ahead = coming.toReversed()
+    this.#writtenAhead = coming.toReversed()
   }
 
   /**
@@ -180,7 +180,7 @@ export class LeaderEpochs {
   }
 
   #save(): void {
-    this.#ahead = []
+    this.#writtenAhead = []
     this.#isWritten = false // it may fail
     this.#write(this.#entries)
     this.#isWritten = true
@@ -208,7 +208,7 @@ export class LeaderEpochs {
    * @param replace replaces the file as `replaceFileInBackground` does
    * @param next an entry that is written with the others, and assigned once it is durable
    */
-  async saveAside(
+  async saveInBackground(
     replace: (bytes: Buffer, isWanted: () => boolean) => Promise<boolean>,
     next?: EpochEntry & { readonly isWanted: () => boolean },
   ): Promise<void> {
@@ -329,9 +329,10 @@ function readEpochEntry({ fields, error }: CheckpointLine): EpochEntry {
   const [epochText = '', offsetText = ''] = fields
   const epoch = parseInt32(epochText)
   const startOffset = parseInt64(offsetText)
-  if (epoch === undefined || epoch < 0) throw error(`${quoted(epochText)} is not an epoch`)
+  if (epoch === undefined || epoch < 0)
+    throw error(`${quoteDamagedText(epochText)} is not an epoch`)
   if (startOffset === undefined || startOffset < 0n) {
-    throw error(`${quoted(offsetText)} is not an offset`)
+    throw error(`${quoteDamagedText(offsetText)} is not an offset`)
   }
   return { epoch, startOffset }
 }

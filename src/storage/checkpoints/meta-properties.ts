@@ -1,7 +1,7 @@
 import { CorruptCheckpointError } from '../../base/errors.ts'
 import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import { escapeProperty, parseProperties } from '../config/properties.ts'
-import { parseInt32, quoted } from './text-checkpoint.ts'
+import { parseInt32, quoteDamagedText } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 
@@ -38,7 +38,7 @@ export function readMetaProperties(fileSystem: FileSystem, path: string): MetaPr
     const value = properties.get(key)
     if (value === undefined) return undefined
     const number = parseInt32(value)
-    if (number === undefined) throw fail(`${key} is ${quoted(value)}, not a number`)
+    if (number === undefined) throw fail(`${key} is ${quoteDamagedText(value)}, not a number`)
     return number
   }
   const version = numberOf('version') ?? 0

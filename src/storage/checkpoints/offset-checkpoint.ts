@@ -11,7 +11,7 @@ import {
   CheckpointNumberError,
   parseInt32,
   parseInt64,
-  quoted,
+  quoteDamagedText,
   readCheckpointBytes,
 } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -46,8 +46,9 @@ export function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
       const { message: text, hint, hintParts } = error(message)
       return new CheckpointNumberError(text, { file: path, hint, hintParts })
     }
-    if (partition === undefined) throw fail(`${quoted(partitionText)} is not a partition number`)
-    if (offset === undefined) throw fail(`${quoted(offsetText)} is not an offset`)
+    if (partition === undefined)
+      throw fail(`${quoteDamagedText(partitionText)} is not a partition number`)
+    if (offset === undefined) throw fail(`${quoteDamagedText(offsetText)} is not an offset`)
     offsets.set(`${topic}-${partition}`, offset)
   }
   return offsets
@@ -76,9 +77,9 @@ export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): S
   const pieces: Buffer[] = []
   let text = ''
   let count = 0
-  for (const [folder, offset] of offsets) {
-    if (/\s/.test(folder)) continue
-    text += offsetLine(folder, offset)
+  for (const [dirName, offset] of offsets) {
+    if (/\s/.test(dirName)) continue
+    text += offsetLine(dirName, offset)
     if (++count % LINES_PER_STEP > 0) continue
     pieces.push(Buffer.from(text))
     text = ''
@@ -88,9 +89,9 @@ export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): S
   return [Buffer.concat([Buffer.from(checkpointHead(count)), first]), ...rest]
 }
 
-export function offsetLine(folder: string, offset: bigint): string {
-  const dash = folder.lastIndexOf('-')
-  const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
-  assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
+export function offsetLine(dirName: string, offset: bigint): string {
+  const dash = dirName.lastIndexOf('-')
+  const [topic, partition] = [dirName.slice(0, dash), dirName.slice(dash + 1)]
+  assert(topic !== '' && parseInt32(partition) !== undefined, `${dirName} is not a partition`)
   return `${topic} ${partition} ${offset}\n`
 }

@@ -45,9 +45,9 @@ export function setCheckpointedOffsets(
   const after = only && before?.with(...only)
   if (after === undefined) {
     const offsets = before ? parseOffsets(before.bytes, path) : new Map<string, bigint>()
-    for (const [folder, offset] of changes) {
-      if (offset === undefined) offsets.delete(folder)
-      else offsets.set(folder, offset)
+    for (const [dirName, offset] of changes) {
+      if (offset === undefined) offsets.delete(dirName)
+      else offsets.set(dirName, offset)
     }
     writeOffsetCheckpoint(fs, path, offsets)
     return

@@ -1,5 +1,11 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { damagedSideFile, decodeUtf8, linesOf, parseInt32, quoted } from './text-checkpoint.ts'
+import {
+  damagedSideFile,
+  decodeUtf8,
+  linesOf,
+  parseInt32,
+  quoteDamagedText,
+} from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { formatUuid, parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
@@ -33,18 +39,18 @@ export function readPartitionMetadata(fileSystem: FileSystem, path: string): Par
     const parts = line.split(/:[ \t\v\f]+/)
     const value = parts[1]
     if (parts.length !== 2 || value === undefined || value === '') {
-      throw fail(`line ${index + 1} must be "name: value", not ${quoted(line)}`)
+      throw fail(`line ${index + 1} must be "name: value", not ${quoteDamagedText(line)}`)
     }
     return value
   }
   const versionText = valueOf(0)
   const version = parseInt32(versionText)
   if (version === undefined || version < 0) {
-    throw fail(`line 1: ${quoted(versionText)} is not a version`)
+    throw fail(`line 1: ${quoteDamagedText(versionText)} is not a version`)
   }
   const idText = valueOf(1)
   const id = parseUuid(idText)
-  if (id === undefined) throw fail(`line 2: ${quoted(idText)} is not a topic id`)
+  if (id === undefined) throw fail(`line 2: ${quoteDamagedText(idText)} is not a topic id`)
   const topicId = formatUuid(id)
   if (topicId === ZERO_UUID) throw fail('line 2: the topic id is zero')
   return { version, topicId }

@@ -83,7 +83,7 @@ export function recoveryPointAtEnd(log: CheckpointedLog): RecoveryPoint | undefi
  * the files confirm that point. The result lacks `syncedPart` if the indexes are not as they were
  * stored, so that the whole segment is recovered.
  */
-export function recoveringFrom(
+export function recoveryOptionsFrom(
   fs: FileSystem,
   dir: string,
   { batch, indexes }: RecoveryPoint,

@@ -13,7 +13,7 @@ import { checkpointHead, readCheckpointBytes } from './text-checkpoint.ts'
 const FEW_LINES = 16
 
 /** The new recovery point of a partition. */
-export interface RaisedPoint {
+export interface RaisedRecoveryPoint {
   /** The partition, as `topic-partition`. */
   readonly name: string
   /** The old recovery point, or undefined if the partition has no line yet. */
@@ -32,7 +32,7 @@ interface FileSize {
  * for each partition. The file must have the form in which kafkats writes it, and only
  * {@link write} may change it meanwhile.
  */
-export class RisingPoints {
+export class PendingRecoveryPoints {
   readonly #fs: FileSystem
   readonly #path: string
   readonly #points = new Map<string, bigint>()
@@ -42,16 +42,16 @@ export class RisingPoints {
    */
   #size: FileSize | undefined
 
-  constructor(fs: FileSystem, root: string) {
+  constructor(fs: FileSystem, logDir: string) {
     this.#fs = fs
-    this.#path = join(root, RECOVERY_POINT_CHECKPOINT_NAME)
+    this.#path = join(logDir, RECOVERY_POINT_CHECKPOINT_NAME)
   }
 
   /**
    * Collects a partition's new recovery point. Returns how the file would change if it were written
    * for each partition, which the repair reports.
    */
-  raise({ name, from, to }: RaisedPoint): FileChange {
+  raise({ name, from, to }: RaisedRecoveryPoint): FileChange {
     const { bytes, lineCount: countBefore } = this.#size ?? this.#measure()
     const lineCount = countBefore + Number(from === undefined)
     const lineBytes = (offset: bigint | undefined): number =>

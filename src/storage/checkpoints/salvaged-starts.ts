@@ -9,7 +9,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { checkpointedName, isCheckpointedFolder, logFileName } from '../files/names.ts'
+import { checkpointedName, isCheckpointedDir, logFileName } from '../files/names.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import type { OffsetLookup } from './checkpoint-contents.ts'
@@ -29,14 +29,14 @@ export function isBlankCheckpoint(fs: FileSystem, path: string): boolean {
  * Returns the log start offsets of a log directory by `topic-partition`. They come from its
  * checkpoint if that is intact, and are salvaged otherwise.
  */
-export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint> {
-  const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+export function readLogStarts(fs: FileSystem, logDir: string): Map<string, bigint> {
+  const path = join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
   if (!isBlankCheckpoint(fs, path)) {
     const stored = ifIntact(() => readOffsetCheckpoint(fs, path))
     if (stored !== undefined) return stored
   }
-  const salvaged = salvagedStarts(fs, root)
-  const names = (ifIntact(() => fs.list(root)) ?? []).filter(isCheckpointedFolder)
+  const salvaged = salvagedStarts(fs, logDir)
+  const names = (ifIntact(() => fs.list(logDir)) ?? []).filter(isCheckpointedDir)
   const starts = new Map<string, bigint>()
   for (const name of names.map(checkpointedName)) {
     const start = salvaged.get(name)
@@ -50,10 +50,10 @@ export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint>
  * uses the partition's intact line of the checkpoint, unless that offset lies below the first
  * segment, and otherwise the leader epochs.
  */
-export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
-  const lines = wholeLinesOf(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
+export function salvagedStarts(fs: FileSystem, logDir: string): OffsetLookup {
+  const lines = wholeLinesOf(fs, join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME))
   const get = memoized((name: string) => {
-    const [dir, line] = [join(root, name), lines.get(name)]
+    const [dir, line] = [join(logDir, name), lines.get(name)]
     const firstBase = line === undefined ? undefined : ifIntact(() => segmentBases(fs, dir)[0])
     const isPossible = line !== undefined && firstBase !== undefined && line >= firstBase
     return isPossible ? line : findStartInEpochs(fs, dir)

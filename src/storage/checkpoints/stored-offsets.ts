@@ -9,10 +9,10 @@
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { replaceFile, replaceFileAside } from '../files/file-operations.ts'
+import { replaceFile, replaceFileInBackground } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { checkpointedName, isCheckpointedFolder, OWN_CHECKPOINT_NAME } from '../files/names.ts'
-import { dataRootOf, type RootState } from '../locks/data-root.ts'
+import { checkpointedName, isCheckpointedDir, OWN_CHECKPOINT_NAME } from '../files/names.ts'
+import { logDirOf, type LogDirState } from '../locks/data-root.ts'
 import type { CheckpointedLog } from './checkpointed-log.ts'
 import { type ConfirmedOffsets, endPositionOf, readConfirmedOffsets } from './confirmed-offsets.ts'
 import {
@@ -40,11 +40,11 @@ import { lowerEndCheckpoints } from './end-checkpoints.ts'
 export function storedOffsetsOf(
   fs: FileSystem,
   dir: string,
-  root: Partial<Pick<RootState, 'logStartOffset'>> | undefined,
+  logDirState: Partial<Pick<LogDirState, 'logStartOffset'>> | undefined,
 ): ConfirmedOffsets {
-  return root === undefined
+  return logDirState === undefined
     ? readConfirmedOffsets(fs, dir)
-    : { logStartOffset: root.logStartOffset }
+    : { logStartOffset: logDirState.logStartOffset }
 }
 
 /**
@@ -53,9 +53,9 @@ export function storedOffsetsOf(
  * damaged
  */
 export function readStoredStart(fs: FileSystem, dir: string): bigint | undefined {
-  const root = dataRootOf(fs, dir)
-  if (root === undefined) return readConfirmedOffsets(fs, dir).logStartOffset
-  const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+  const logDir = logDirOf(fs, dir)
+  if (logDir === undefined) return readConfirmedOffsets(fs, dir).logStartOffset
+  const path = join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
   if (isBlankCheckpoint(fs, path)) return findStartInEpochs(fs, dir)
   return offsetIn(fs, path, checkpointedName(basename(resolve(dir))))
 }
@@ -78,8 +78,9 @@ export function updateCheckpoint(
   if (after === before) return
   // A missing or blank file of log starts first gets the salvaged starts of the other partitions.
   // Without them, the new file would say that nothing was deleted from those.
-  const isFirst = basename(path) === LOG_START_OFFSET_CHECKPOINT_NAME && isBlankCheckpoint(fs, path)
-  const others = isFirst ? readLogStarts(fs, dirname(path)) : []
+  const isNewStartsFile =
+    basename(path) === LOG_START_OFFSET_CHECKPOINT_NAME && isBlankCheckpoint(fs, path)
+  const others = isNewStartsFile ? readLogStarts(fs, dirname(path)) : []
   setCheckpointedOffsets(fs, path, new Map([...others, [name, after]]))
 }
 
@@ -137,21 +138,21 @@ export interface StoredOffsets {
 }
 
 /** The offsets of a partition in the checkpoints of its log directory. */
-export class RootOffsets implements StoredOffsets {
+export class LogDirOffsets implements StoredOffsets {
   readonly #fs: FileSystem
-  readonly #root: string
+  readonly #logDir: string
   readonly #log: CheckpointedLog
   readonly #name: string
 
-  constructor(fs: FileSystem, root: string, log: CheckpointedLog) {
+  constructor(fs: FileSystem, logDir: string, log: CheckpointedLog) {
     this.#fs = fs
-    this.#root = root
+    this.#logDir = logDir
     this.#log = log
     this.#name = checkpointedName(basename(log.dir))
   }
 
   get cleanerOffset(): bigint | undefined {
-    return offsetIn(this.#fs, join(this.#root, CLEANER_OFFSET_CHECKPOINT_NAME), this.#name)
+    return offsetIn(this.#fs, join(this.#logDir, CLEANER_OFFSET_CHECKPOINT_NAME), this.#name)
   }
 
   set({ logStartOffset, cleanerOffset }: OwnOffsets): void {
@@ -170,7 +171,7 @@ export class RootOffsets implements StoredOffsets {
   }
 
   lowerEnd(logEndOffset: bigint): void {
-    const place = { root: this.#root, folder: basename(this.#log.dir) }
+    const place = { logDir: this.#logDir, dirName: basename(this.#log.dir) }
     lowerEndCheckpoints(this.#fs, place, logEndOffset)
   }
 
@@ -187,8 +188,8 @@ export class RootOffsets implements StoredOffsets {
   beforeClose(): void {}
 
   #update(file: string, next: OffsetUpdate): void {
-    if (isCheckpointedFolder(basename(this.#log.dir)))
-      updateCheckpoint(this.#fs, join(this.#root, file), this.#name, next)
+    if (isCheckpointedDir(basename(this.#log.dir)))
+      updateCheckpoint(this.#fs, join(this.#logDir, file), this.#name, next)
   }
 }
 
@@ -196,7 +197,7 @@ export class RootOffsets implements StoredOffsets {
  * The offsets of a partition in its own `kafkats-checkpoint`. Only a program creates that file, and
  * a command merely keeps an existing one up to date.
  */
-export class PartitionOffsets implements StoredOffsets {
+export class OwnCheckpointOffsets implements StoredOffsets {
   readonly #log: CheckpointedLog
   readonly #path: string
   #offsets: OffsetChanges
@@ -231,7 +232,7 @@ export class PartitionOffsets implements StoredOffsets {
     const offsets = this.#with(changes)
     const bytes = this.#encode(offsets)
     await sync()
-    if (log.isOpen) await replaceFileAside(log.fs, this.#path, [bytes], () => log.isOpen)
+    if (log.isOpen) await replaceFileInBackground(log.fs, this.#path, [bytes], () => log.isOpen)
     this.#offsets = offsets
   }
 

@@ -92,14 +92,14 @@ export function* checkpointLines(
   if (versionLine === undefined) return
   const version = parseInt32(versionLine)
   if (version !== VERSION) {
-    const wrong = `line 1 must be version ${VERSION}, not ${quoted(versionLine)}`
+    const wrong = `line 1 must be version ${VERSION}, not ${quoteDamagedText(versionLine)}`
     throw fail(byteOrderMarkProblem(bytes) ?? wrong)
   }
   if (countLine === undefined) return
   const count = parseInt32(countLine)
   if (count === undefined || count < 0) {
     const { message, hint, hintParts } = fail(
-      `line 2 must be the number of entries, not ${quoted(countLine)}`,
+      `line 2 must be the number of entries, not ${quoteDamagedText(countLine)}`,
     )
     const isNumber = count !== undefined
     throw new (isNumber ? CheckpointNumberError : CorruptCheckpointError)(message, {
@@ -118,7 +118,7 @@ export function* checkpointLines(
     const error = (message: string): CorruptCheckpointError => fail(`line ${index + 3}: ${message}`)
     if (fields.length !== fieldCount) {
       const found = fields.length < MAX_FIELDS ? fields.length : `${MAX_FIELDS} or more`
-      throw error(`${quoted(text)} has ${found} fields instead of ${fieldCount}`)
+      throw error(`${quoteDamagedText(text)} has ${found} fields instead of ${fieldCount}`)
     }
     yield { fields, error }
   }
@@ -143,7 +143,7 @@ export function damagedSideFile(path: string): (message: string) => CorruptCheck
  * Quotes text of a damaged file for a message. Long text is shortened, and a run of NUL bytes,
  * which a power loss leaves, is given as their number.
  */
-export function quoted(text: string): string {
+export function quoteDamagedText(text: string): string {
   if (/^\0{2,}$/.test(text)) return `${text.length} NUL bytes`
   return JSON.stringify(text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}…` : text)
 }

@@ -1,10 +1,10 @@
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AbortedTxn } from '../segments/txn-index.ts'
-import { RECORDS_PER_STEP } from './batch-filter.ts'
+import { CLEANER_RECORDS_PER_STEP } from './batch-filter.ts'
 import type { CleanedTransactions } from './cleaned-transactions.ts'
 
 /** The most aborted transactions that are read into memory at once, which take about 30 MB. */
-const AT_ONCE = 200_000
+const MAX_TXNS_IN_MEMORY = 200_000
 
 /** The offset range, from `startOffset` on, whose aborted transactions are read. */
 export interface AbortRange {
@@ -31,21 +31,21 @@ export interface AbortRange {
 export class AbortReader {
   readonly #transactions: Pick<CleanedTransactions, 'add' | 'catchUp'>
   readonly #range: AbortRange
-  readonly #most: number
+  readonly #maxTxns: number
   /**
    * All transactions that begin below this offset have been added. It is undefined before the first
    * part.
    */
-  #givenTo: bigint | undefined
+  #loadedUpTo: bigint | undefined
 
   constructor(
     transactions: Pick<CleanedTransactions, 'add' | 'catchUp'>,
     range: AbortRange,
-    most = AT_ONCE,
+    maxTxns = MAX_TXNS_IN_MEMORY,
   ) {
     this.#transactions = transactions
     this.#range = range
-    this.#most = most
+    this.#maxTxns = maxTxns
   }
 
   /**
@@ -56,19 +56,19 @@ export class AbortReader {
     for (;;) {
       do yield
       while (this.#transactions.catchUp(offset))
-      const end = this.#givenTo
+      const end = this.#loadedUpTo
       if (end !== undefined && (offset < end || end >= this.#range.upperBound)) return
-      yield* this.givePart()
+      yield* this.loadNextPart()
     }
   }
 
   /** Reads the next part of the range, and adds its transactions. */
-  *givePart(): Steps<void> {
+  *loadNextPart(): Steps<void> {
     const { txns, end } = yield* this.#readPart()
-    this.#givenTo = end
+    this.#loadedUpTo = end
     for (const [i, txn] of txns.entries()) {
       this.#transactions.add(txn)
-      if ((i + 1) % RECORDS_PER_STEP === 0) yield
+      if ((i + 1) % CLEANER_RECORDS_PER_STEP === 0) yield
     }
   }
 
@@ -79,15 +79,15 @@ export class AbortReader {
    */
   *#readPart(): Steps<{ readonly txns: readonly AbortedTxn[]; readonly end: bigint }> {
     const { startOffset, upperBound, firstMarker, indexesFrom } = this.#range
-    const start = this.#givenTo ?? startOffset
+    const start = this.#loadedUpTo ?? startOffset
     let txns: AbortedTxn[] = []
     let end = upperBound
     let count = 0
     for (const index of indexesFrom(start)) {
       for (const txn of index) {
-        const isNew = this.#givenTo === undefined || txn.firstOffset >= start
+        const isNew = this.#loadedUpTo === undefined || txn.firstOffset >= start
         if (isNew && txn.lastOffset >= firstMarker && txn.firstOffset < end) txns.push(txn)
-        while (txns.length > this.#most && end > start + 1n) {
+        while (txns.length > this.#maxTxns && end > start + 1n) {
           const middle = (end = (start + end) / 2n)
           txns = txns.filter(({ firstOffset }) => firstOffset < middle)
           yield
@@ -95,9 +95,9 @@ export class AbortReader {
         // This compares with `upperBound` and not with `end`, because within an append of several
         // batches an entry may have too high a last stable offset, as in Kafka.
         if (txn.lastStableOffset >= upperBound) return { txns, end }
-        if (++count % RECORDS_PER_STEP === 0) yield
+        if (++count % CLEANER_RECORDS_PER_STEP === 0) yield
       }
-      if (++count % RECORDS_PER_STEP === 0) yield
+      if (++count % CLEANER_RECORDS_PER_STEP === 0) yield
     }
     return { txns, end }
   }

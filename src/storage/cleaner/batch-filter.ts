@@ -19,8 +19,8 @@ import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../base/concurrency
 import {
   COMPRESSED_PER_STEP,
   free,
-  pauses,
-  withUnpacked,
+  pauseCheck,
+  withDecompressed,
   type BatchCodecs,
 } from '../segments/unpacking.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -49,7 +49,7 @@ export interface BatchFilter {
 }
 
 /** The number of records after which the generators yield, which is about a millisecond of work. */
-export const RECORDS_PER_STEP = 500
+export const CLEANER_RECORDS_PER_STEP = 500
 /**
  * The most bytes by which a record can grow when it is rebuilt: its timestamp delta has another
  * base, and its length may need one more byte.
@@ -74,10 +74,10 @@ export function* filterBatch(
   filter: BatchFilter,
   codecs?: BatchCodecs,
 ): Steps<Buffer | undefined> {
-  const verdict = filter.checkBatch(batch)
-  if (verdict.retention === 'delete') return undefined
-  return yield* withUnpacked(batch, codecs, (options) =>
-    filterRecords(batch, options, { filter, verdict, codecs }),
+  const batchCheck = filter.checkBatch(batch)
+  if (batchCheck.retention === 'delete') return undefined
+  return yield* withDecompressed(batch, codecs, (options) =>
+    filterRecords(batch, options, { filter, batchCheck, codecs }),
   )
 }
 
@@ -86,26 +86,26 @@ function* filterRecords(
   options: ReadRecordsOptions,
   {
     filter,
-    verdict,
+    batchCheck,
     codecs,
   }: {
     readonly filter: BatchFilter
-    readonly verdict: ReturnType<BatchFilter['checkBatch']>
+    readonly batchCheck: ReturnType<BatchFilter['checkBatch']>
     readonly codecs: BatchCodecs | undefined
   },
 ): Steps<Buffer | undefined> {
-  const { retention, containsMarkerForEmptyTxn } = verdict
+  const { retention, containsMarkerForEmptyTxn } = batchCheck
   /**
    * Whether each record is retained. A batch may hold millions, so the records are read again for
    * the rebuild instead of being kept.
    */
-  const stays = new Flags()
-  const isPauseDue = pauses(RECORDS_PER_STEP)
+  const retained = new BitList()
+  const isPauseDue = pauseCheck(CLEANER_RECORDS_PER_STEP)
   let retainedCount = 0
   let containsTombstones = false
   for (const record of batch.records(options)) {
     const isRetained = filter.retainsRecord(batch, record)
-    stays.push(isRetained)
+    retained.push(isRetained)
     if (isRetained) {
       retainedCount++
       if (record.value === null) containsTombstones = true
@@ -117,7 +117,7 @@ function* filterRecords(
     if (batch.magic >= 2) return emptyBatch(batch)
     throw new InvalidRecordError('only batches of magic 2 can be kept empty', batch.place)
   }
-  const isUnchanged = batch.magic >= 2 && retainedCount === stays.length
+  const isUnchanged = batch.magic >= 2 && retainedCount === retained.length
   const needsHorizon =
     (containsTombstones || containsMarkerForEmptyTxn) && batch.deleteHorizonMs === undefined
   if (isUnchanged && !needsHorizon) return batch.buffer
@@ -126,18 +126,18 @@ function* filterRecords(
     : (batch.deleteHorizonMs ?? NO_TIMESTAMP)
   // As in Kafka, a sum that overflows gives no horizon, and the tombstones stay.
   const deleteHorizonMs = horizon < 0n ? undefined : horizon
-  return yield* rebuild(batch, options, { stays, deleteHorizonMs, codecs })
+  return yield* rebuild(batch, options, { retained, deleteHorizonMs, codecs })
 }
 
 function* rebuild(
   batch: Batch,
   options: ReadRecordsOptions,
   {
-    stays,
+    retained,
     deleteHorizonMs,
     codecs,
   }: {
-    readonly stays: Flags
+    readonly retained: BitList
     readonly deleteHorizonMs: bigint | undefined
     readonly codecs: BatchCodecs | undefined
   },
@@ -148,22 +148,22 @@ function* rebuild(
   // once. Pages that are never written take no memory.
   const memory =
     unpackedBytes > BYTES_PER_STEP
-      ? unpooledBuffer(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
+      ? unpooledBuffer(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * retained.length)
       : undefined
   let builder: BatchBuilder | undefined
-  const isPauseDue = pauses(RECORDS_PER_STEP)
+  const isPauseDue = pauseCheck(CLEANER_RECORDS_PER_STEP)
   let index = 0
   for (const record of batch.records(options)) {
     if (isPauseDue(record) || index === 0) yield
-    if (!stays.at(index++)) continue
+    if (!retained.at(index++)) continue
     builder ??= new BatchBuilder({
-      ...headerOf(batch, isV2 ? batch.baseOffset : record.offset),
+      ...builderOptionsOf(batch, isV2 ? batch.baseOffset : record.offset),
       deleteHorizonMs,
       memory,
     })
     const bytes = memory === undefined ? 0 : sizeOfRecordBody(0, 0, record)
     if (memory !== undefined && bytes > BYTES_PER_STEP) {
-      yield* touch(memory.subarray(builder.uncompressedSize).subarray(0, bytes))
+      yield* prefault(memory.subarray(builder.uncompressedSize).subarray(0, bytes))
     }
     builder.appendWithOffset(record.offset, record.timestamp, record)
   }
@@ -179,9 +179,9 @@ function* rebuild(
     return builder.build(lastOffset, compressed)
   // The result may be a hundred times larger than the producer's batch, so its buffer is prepared
   // in steps too.
-  const room = unpooledBuffer(RECORD_BATCH_OVERHEAD + compressed.length)
-  yield* touch(room)
-  const built = builder.build(lastOffset, compressed, room)
+  const target = unpooledBuffer(RECORD_BATCH_OVERHEAD + compressed.length)
+  yield* prefault(target)
+  const built = builder.build(lastOffset, compressed, target)
   free(compressed)
   yield
   return built
@@ -194,7 +194,7 @@ function* rebuild(
 export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
   if (batch instanceof LegacyBatch) return batchAt(wrapperFrom(batch, baseOffset))
   const builder = new BatchBuilder({
-    ...headerOf(batch, baseOffset),
+    ...builderOptionsOf(batch, baseOffset),
     deleteHorizonMs: batch.deleteHorizonMs,
   })
   for (const record of batch.records()) {
@@ -211,7 +211,7 @@ export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
  * Returns the builder options that keep a batch's header fields when it is rebuilt from
  * `baseOffset` on.
  */
-function headerOf(batch: Batch, baseOffset: bigint): BatchBuilderOptions {
+function builderOptionsOf(batch: Batch, baseOffset: bigint): BatchBuilderOptions {
   return {
     compressionType: batch.compressionType,
     baseOffset,
@@ -236,7 +236,7 @@ function sequenceAt(batch: Batch, offset: bigint): number {
  * Writes zeros to `memory` in steps, before a large copy into it that takes a single step. The
  * system allocates pages at the first write, which would otherwise take most of that copy's time.
  */
-function* touch(memory: Buffer): Steps<void> {
+function* prefault(memory: Buffer): Steps<void> {
   for (let at = 0; at < memory.length; at += BYTES_PER_STEP) {
     memory.subarray(at, at + BYTES_PER_STEP).fill(0)
     yield
@@ -247,7 +247,7 @@ function* touch(memory: Buffer): Steps<void> {
  * A list of booleans with one bit for each. A plain array of millions of elements takes 100 ms to
  * grow.
  */
-class Flags {
+class BitList {
   length = 0
   readonly #words: number[] = []
 

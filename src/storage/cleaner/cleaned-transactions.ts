@@ -112,10 +112,10 @@ export class CleanedTransactions {
     return this.#consumeUpTo(offset, ABORTS_PER_STEP)
   }
 
-  #consumeUpTo(offset: bigint, most = Infinity): boolean {
+  #consumeUpTo(offset: bigint, maxCount = Infinity): boolean {
     for (let txn = this.#pending[0]; txn !== undefined; txn = this.#pending[0]) {
       if (txn.firstOffset > offset) break
-      if (most-- === 0) return true
+      if (maxCount-- === 0) return true
       this.#removeFirst()
       const producer = int64Key(txn.producerId)
       if (!this.#aborted.has(producer)) this.#aborted.set(producer, { txn, isObserved: false })

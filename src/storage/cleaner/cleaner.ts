@@ -9,7 +9,7 @@ import type { LogFlusher } from '../flush/log-flusher.ts'
 import { sizeOfSegments } from '../segments/segments.ts'
 import {
   filterBatch,
-  RECORDS_PER_STEP,
+  CLEANER_RECORDS_PER_STEP,
   type BatchFilter,
   type BatchRetention,
 } from './batch-filter.ts'
@@ -25,7 +25,7 @@ import { createCleanedSegment, replaceSegments, setSegmentModified } from '../se
 import { readNextOffset } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
+import { pauseCheck, withDecompressed, type BatchCodecs } from '../segments/unpacking.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 export interface CleanParams {
@@ -79,24 +79,24 @@ const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
  * The smallest estimate for the size of the offset map. It leaves slack, because a damaged log may
  * have more records than offsets.
  */
-const LEAST_MAP_BYTES = 1024 * 1024
+const MIN_MAP_BYTES = 1024 * 1024
 /**
  * The map's memory for each dirty offset: two slots, so that a map of the estimated size stays half
  * empty.
  */
-const MAP_BYTES_AN_OFFSET = 2 * SLOT_BYTES
+const MAP_BYTES_PER_OFFSET = 2 * SLOT_BYTES
 /** `log.cleaner.io.buffer.load.factor`: how full the map may become. */
 const LOAD_FACTOR = 0.9
 /**
  * The cleaned segment is synced each time that this many bytes were written, because a long sync
  * holds up the whole process.
  */
-const BYTES_A_SYNC = 8 * 1024 * 1024
+const BYTES_PER_SYNC = 8 * 1024 * 1024
 /**
  * The most segments that a broker merges into one. It swaps a group in a single step, which takes
  * half a millisecond for each segment. Later passes merge further.
  */
-const SEGMENTS_A_SWAP = 20
+const MAX_SEGMENTS_PER_SWAP = 20
 
 /**
  * One pass of the log cleaner. It keeps the last record of each key, removes the records of aborted
@@ -111,9 +111,9 @@ export class Cleaner {
   readonly #producerState: ProducerState
   readonly #logStartOffset: bigint
   readonly #params: CleanParams
-  readonly #backlog: LogFlusher | undefined
+  readonly #flusher: LogFlusher | undefined
   readonly #map: OffsetMap
-  #isTakenBack = false
+  #isRolledBack = false
 
   /**
    * @param flusher the log's background flusher, if it has one and the caller can wait for promises
@@ -124,9 +124,9 @@ export class Cleaner {
     producerState: ProducerState,
     logStartOffset: bigint,
     params: CleanParams,
-    backlog?: LogFlusher,
+    flusher?: LogFlusher,
   ) {
-    this.#backlog = backlog
+    this.#flusher = flusher
     this.#local = local
     this.#producerState = producerState
     this.#logStartOffset = logStartOffset
@@ -138,8 +138,8 @@ export class Cleaner {
    * Whether the pass ended while it was writing a new segment, and has deleted that segment's
    * files.
    */
-  get isTakenBack(): boolean {
-    return this.#isTakenBack
+  get isRolledBack(): boolean {
+    return this.#isRolledBack
   }
 
   /**
@@ -165,7 +165,7 @@ export class Cleaner {
         : cleanBefore.modifiedMs - Number(context.config.deleteRetentionMs)
     // Wait until the producer snapshots of earlier rolls are durable, before removing the records
     // from which they could be rebuilt.
-    if (this.#backlog !== undefined) yield this.#backlog.done
+    if (this.#flusher !== undefined) yield this.#flusher.done
     yield* this.#buildOffsetMap()
     const endOffset = this.#map.latestOffset + 1n
     const before = [...segments.range(0n, endOffset)]
@@ -173,7 +173,7 @@ export class Cleaner {
     const transactions = new CleanedTransactions()
     let bytesAfter = 0
     let segmentsAfter = 0
-    for (const group of yield* this.#group(before)) {
+    for (const group of yield* this.#groupSegments(before)) {
       bytesAfter += yield* this.#cleanGroup(group, transactions, legacyHorizonMs)
       segmentsAfter++
     }
@@ -202,7 +202,7 @@ export class Cleaner {
         }
       },
     })
-    yield* aborts.givePart()
+    yield* aborts.loadNextPart()
     return aborts
   }
 
@@ -246,13 +246,13 @@ export class Cleaner {
     const start = segment.indexedPosition(firstDirtyOffset)
     using scanner = segment.scanner({ start, read: 'buffered' })
     const check = new RewriteCheck(this.#local, segment)
-    for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
+    for (let batch; (batch = yield* this.#nextBatch(scanner, check)) !== undefined;) {
       yield* aborts.catchUp(batch.lastOffset)
       if (batch.isControl) transactions.onControlBatch(batch)
       else if (!transactions.onDataBatch(batch)) {
         const whole = batch
-        const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
-          const isPauseDue = pauses(RECORDS_PER_STEP)
+        const isFull = yield* withDecompressed(batch, this.#params.codecs, function* (options) {
+          const isPauseDue = pauseCheck(CLEANER_RECORDS_PER_STEP)
           for (const record of whole.records(options)) {
             if (isPauseDue(record)) yield
             const { key, offset } = record
@@ -276,7 +276,7 @@ export class Cleaner {
   }
 
   /** Reads and checks the next whole batch. Returns undefined at the end of the segment. */
-  *#next(scanner: BatchScanner, check: RewriteCheck): Steps<Batch | undefined> {
+  *#nextBatch(scanner: BatchScanner, check: RewriteCheck): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
     const batch = scanner.nextLazy()
@@ -316,9 +316,9 @@ export class Cleaner {
   }
 
   /** Groups consecutive segments that, by their sizes before cleaning, fit into one segment. */
-  *#group(segments: readonly LogSegment[]): Steps<readonly (readonly LogSegment[])[]> {
+  *#groupSegments(segments: readonly LogSegment[]): Steps<readonly (readonly LogSegment[])[]> {
     const { segmentBytes, segmentIndexBytes } = this.#local.context.config
-    const most = this.#backlog === undefined ? Infinity : SEGMENTS_A_SWAP
+    const maxSegments = this.#flusher === undefined ? Infinity : MAX_SEGMENTS_PER_SWAP
     const groups: LogSegment[][] = []
     let total = { log: 0, index: 0, timeIndex: 0 }
     for (const [index, segment] of segments.entries()) {
@@ -335,7 +335,7 @@ export class Cleaner {
       if (
         group !== undefined &&
         first !== undefined &&
-        group.length < most &&
+        group.length < maxSegments &&
         sum.log <= segmentBytes &&
         sum.index <= segmentIndexBytes &&
         sum.timeIndex <= segmentIndexBytes &&
@@ -371,7 +371,7 @@ export class Cleaner {
     const cleaned = createCleanedSegment(context, first.baseOffset)
     // An unfinished segment is useless, so it is deleted at any failure. That matters most on a
     // full disk.
-    let isWhole = false
+    let isComplete = false
     try {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
@@ -391,25 +391,25 @@ export class Cleaner {
       }
       cleaned.onBecomeInactiveSegment()
       yield* this.#sync(cleaned.file)
-      if (this.#backlog === undefined) cleaned.flush()
+      if (this.#flusher === undefined) cleaned.flush()
       else for (const file of cleaned.filesToFlush()) yield* this.#sync(file)
       yield
       setSegmentModified(context, cleaned, last.modifiedMs)
       // The swap ignores missing files, so it would succeed in memory only.
       if (!cleaned.isInPlace)
         throw new StorageIoError(`${cleaned.logPath} is gone`, { file: cleaned.logPath })
-      isWhole = true
+      isComplete = true
     } finally {
-      if (!isWhole) cleaned.deleteFiles()
-      this.#isTakenBack = !isWhole
+      if (!isComplete) cleaned.deleteFiles()
+      this.#isRolledBack = !isComplete
     }
     // The snapshots are removed first. If the process is killed, a snapshot that outlived its
     // segment would be taken as proof of lost records.
     for (const { baseOffset } of group.slice(1)) this.#producerState.removeSnapshotOf(baseOffset)
-    replaceSegments(context, segments, [cleaned], group, this.#backlog === undefined)
-    if (this.#backlog !== undefined) {
-      this.#backlog.segmentAdded(cleaned.baseOffset)
-      yield this.#backlog.done
+    replaceSegments(context, segments, [cleaned], group, this.#flusher === undefined)
+    if (this.#flusher !== undefined) {
+      this.#flusher.segmentAdded(cleaned.baseOffset)
+      yield this.#flusher.done
     }
     return cleaned.size
   }
@@ -452,7 +452,7 @@ export class Cleaner {
     let syncedBytes = target.size
     using scanner = source.scanner({ read: 'buffered' })
     const check = new RewriteCheck(this.#local, source)
-    for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
+    for (let batch; (batch = yield* this.#nextBatch(scanner, check)) !== undefined;) {
       yield* aborts.catchUp(batch.lastOffset)
       const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
       if (bytes === undefined) continue
@@ -468,7 +468,7 @@ export class Cleaner {
         )
       }
       yield* target.appendInSteps(batchAt(bytes))
-      if (target.size - syncedBytes < BYTES_A_SYNC) continue
+      if (target.size - syncedBytes < BYTES_PER_SYNC) continue
       yield* this.#sync(target.file)
       syncedBytes = target.size
     }
@@ -557,7 +557,7 @@ function mapBytes(
   { logEnd }: LocalLog,
   { firstDirtyOffset, dedupeBufferBytes = DEFAULT_DEDUPE_BUFFER_BYTES }: CleanParams,
 ): number {
-  const filled = Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_AN_OFFSET
-  const enough = Math.max(filled, LEAST_MAP_BYTES)
+  const filled = Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_PER_OFFSET
+  const enough = Math.max(filled, MIN_MAP_BYTES)
   return Math.max(0, Math.min(dedupeBufferBytes, enough, MAX_INT32))
 }

@@ -37,7 +37,7 @@ export interface Erasure {
 }
 
 /** The effect of an erasure on a batch: whether any records are erased, and whether any remain. */
-export interface BatchFate {
+export interface ErasureEffect {
   readonly losesRecords: boolean
   readonly keepsRecords: boolean
   /** The offset after the remains of the batch, or undefined if nothing remains. */
@@ -56,7 +56,7 @@ export class ErasedBatches {
     this.#logEndOffset = logEndOffset
   }
 
-  fateOf(batch: Batch): BatchFate {
+  effectOn(batch: Batch): ErasureEffect {
     const erasure = this.#erasure
     const { baseOffset, lastOffset, count } = batch
     const end = lastOffset + 1n
@@ -86,7 +86,7 @@ export class ErasedBatches {
    * from expiring at once when the log is replayed.
    */
   *remainsOf(batch: Batch, maxTimestamp: bigint): Generator<Batch, void> {
-    const { losesRecords, keepsRecords } = this.fateOf(batch)
+    const { losesRecords, keepsRecords } = this.effectOn(batch)
     const rest = losesRecords
       ? this.#withoutErased(batch)
       : keepsRecords || alwaysStays(batch)

@@ -12,7 +12,7 @@ import type { ProducerState } from '../producers/state.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { type BatchFate, ErasedBatches, type Erasure } from './erased-batches.ts'
+import { type ErasureEffect, ErasedBatches, type Erasure } from './erased-batches.ts'
 import { RewriteCheck } from './rewrite-check.ts'
 
 interface ErasedLog {
@@ -59,32 +59,33 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
   const logEndOffset = local.logEnd.offset
   const swaps: NewSegment[][] = []
   // The new segment that the next source segment must go into, in the two cases above.
-  let continued: NewSegment | undefined
+  let pendingSegment: NewSegment | undefined
   let keptEnd = 0n
   for (const [i, segment] of segments.entries()) {
     const end = segments[i + 1]?.baseOffset ?? logEndOffset
     // An empty active segment stays as it is if only its base offset preserves the log end offset.
     const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
-    if (holdsLogEnd || end - (continued?.baseOffset ?? end) > MAX_OFFSET_DELTA)
-      continued = undefined
+    if (holdsLogEnd || end - (pendingSegment?.baseOffset ?? end) > MAX_OFFSET_DELTA)
+      pendingSegment = undefined
     if (
       !erasure.reaches(segment.baseOffset, end - 1n) &&
-      (continued === undefined || !isIntact(local, segment))
+      (pendingSegment === undefined || !isIntact(local, segment))
     ) {
-      continued = undefined
+      pendingSegment = undefined
       continue
     }
-    const fate = fateOf(local, segment, batches)
-    if (continued === undefined && !fate.losesRecords) continue
-    if (continued === undefined) swaps.push([])
-    const target: NewSegment = continued ?? { baseOffset: segment.baseOffset, sources: [] }
+    const effect = effectOnSegment(local, segment, batches)
+    if (pendingSegment === undefined && !effect.losesRecords) continue
+    if (pendingSegment === undefined) swaps.push([])
+    const target: NewSegment = pendingSegment ?? { baseOffset: segment.baseOffset, sources: [] }
     if (target.sources.length === 0) swaps.at(-1)?.push(target)
     target.sources.push(segment)
-    keptEnd = fate.endOffset ?? keptEnd
-    if (!fate.keepsRecords) continued = target
-    else continued = fate.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
+    keptEnd = effect.endOffset ?? keptEnd
+    if (!effect.keepsRecords) pendingSegment = target
+    else pendingSegment = effect.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
   }
-  if (continued?.sources.includes(local.activeSegment) === true) mergeBack(local, swaps, continued)
+  if (pendingSegment?.sources.includes(local.activeSegment) === true)
+    mergeBack(local, swaps, pendingSegment)
   return swaps
 }
 
@@ -108,19 +109,19 @@ function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): vo
 /**
  * Sums up the effect of the erasure on a segment. `losesEnd` says whether its last offset is lost.
  */
-function fateOf(
+function effectOnSegment(
   local: LocalLog,
   segment: LogSegment,
   batches: ErasedBatches,
-): BatchFate & { readonly losesEnd: boolean } {
+): ErasureEffect & { readonly losesEnd: boolean } {
   let [losesRecords, keepsRecords, losesEnd] = [false, false, false]
   let endOffset: bigint | undefined
   for (const batch of validBatches(local, segment)) {
-    const fate = batches.fateOf(batch)
-    losesRecords ||= fate.losesRecords
-    keepsRecords ||= fate.keepsRecords
-    losesEnd = fate.endOffset !== batch.lastOffset + 1n
-    endOffset = fate.endOffset ?? endOffset
+    const effect = batches.effectOn(batch)
+    losesRecords ||= effect.losesRecords
+    keepsRecords ||= effect.keepsRecords
+    losesEnd = effect.endOffset !== batch.lastOffset + 1n
+    endOffset = effect.endOffset ?? endOffset
   }
   return { losesRecords, keepsRecords, losesEnd, endOffset }
 }

@@ -99,7 +99,9 @@ export const CONFIGS_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
  * The names and values that were parsed last, with the result. Logs that are opened one after the
  * other usually have the same configs.
  */
-let last: { readonly words: readonly string[]; readonly config: LogConfig } | undefined
+let lastParsed:
+  | { readonly namesAndValues: readonly string[]; readonly config: LogConfig }
+  | undefined
 
 /**
  * Parses topic configs. A config that is not given has Kafka's default. Throws InvalidConfigError
@@ -108,18 +110,21 @@ let last: { readonly words: readonly string[]; readonly config: LogConfig } | un
 export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
   // The comparison is cheap even for long values, because the logs of a topic share the same
   // strings, which V8 compares by address.
-  const words = [...Object.keys(properties), ...Object.values(properties)]
-  if (last?.words.length !== words.length || last.words.some((word, i) => word !== words[i]))
-    last = { words, config: parse(properties) }
-  return last.config
+  const namesAndValues = [...Object.keys(properties), ...Object.values(properties)]
+  if (
+    lastParsed?.namesAndValues.length !== namesAndValues.length ||
+    lastParsed.namesAndValues.some((word, i) => word !== namesAndValues[i])
+  )
+    lastParsed = { namesAndValues, config: parse(properties) }
+  return lastParsed.config
 }
 
 function parse(properties: ConfigProperties): LogConfig {
   // A caller in plain JavaScript may give numbers and booleans.
-  const left = new Map(Object.entries(properties).map(([name, value]) => [name, String(value)]))
+  const unparsed = new Map(Object.entries(properties).map(([name, value]) => [name, String(value)]))
   const take = (name: string): string | undefined => {
-    const value = left.get(name)
-    left.delete(name)
+    const value = unparsed.get(name)
+    unparsed.delete(name)
     return value
   }
   const int = (name: string, fallback: number, min: number, max = MAX_INT32): number => {
@@ -182,7 +187,7 @@ function parse(properties: ConfigProperties): LogConfig {
     messageTimestampBeforeMaxMs: long('message.timestamp.before.max.ms', MAX_INT64, 0n),
     messageTimestampAfterMaxMs: long('message.timestamp.after.max.ms', HOUR_MS, 0n),
   }
-  for (const name of left.keys()) {
+  for (const name of unparsed.keys()) {
     if (!CONFIGS_WITHOUT_EFFECT.has(name)) {
       throw new InvalidConfigError(`${name} is not a Kafka topic config`, {
         hint: "use the names of Kafka's topic configs, such as segment.bytes or retention.ms",

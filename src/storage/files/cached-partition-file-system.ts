@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { basename, dirname } from 'node:path'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import { entriesOf } from './file-operations.ts'
-import type { FileStat, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
+import type { FileStat, FileSystem, DirEntries, OpenFile, OpenMode } from './file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
 
 /**
  * The most files whose descriptors are kept open. Further files of the directory are opened for
  * each use.
  */
-const MAX_KEPT_FILES = 32
+const MAX_CACHED_FILES = 32
 /** The smallest file that is searched for holes. */
 const MIN_SPARSE_BYTES = 1024 * 1024
 
@@ -21,16 +21,16 @@ const MIN_SPARSE_BYTES = 1024 * 1024
  */
 export class CachedPartitionFileSystem extends ForwardingFileSystem {
   readonly #dir: string
-  #entries: FolderEntries | undefined
+  #entries: DirEntries | undefined
   readonly #stats = new Map<string, FileStat | undefined>()
-  readonly #files = new Map<string, KeptFile>()
+  readonly #files = new Map<string, CachedFile>()
 
   constructor(below: FileSystem, dir: string) {
     super(below)
     this.#dir = dir
   }
 
-  get #listed(): FolderEntries {
+  get #listed(): DirEntries {
     return (this.#entries ??= entriesOf(this.below, this.#dir))
   }
 
@@ -38,7 +38,7 @@ export class CachedPartitionFileSystem extends ForwardingFileSystem {
     return path === this.#dir ? this : this.below.versionOf?.(path)
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     return dir === this.#dir ? this.#listed : super.entries(dir)
   }
 
@@ -64,8 +64,8 @@ export class CachedPartitionFileSystem extends ForwardingFileSystem {
     const known = this.#files.get(path)
     if (known !== undefined) return known
     const file = super.open(path, mode)
-    if (dirname(path) !== this.#dir || this.#files.size >= MAX_KEPT_FILES) return file
-    const kept = new KeptFile(file)
+    if (dirname(path) !== this.#dir || this.#files.size >= MAX_CACHED_FILES) return file
+    const kept = new CachedFile(file)
     this.#files.set(path, kept)
     return kept
   }
@@ -77,11 +77,11 @@ export class CachedPartitionFileSystem extends ForwardingFileSystem {
 }
 
 /** A cached file, whose `close` does nothing. It stays open until {@link release}. */
-class KeptFile extends ForwardingFile {
+class CachedFile extends ForwardingFile {
   #size: number | undefined
   #dataEnd: number | undefined
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 

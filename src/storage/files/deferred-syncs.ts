@@ -2,7 +2,7 @@
  * Replaces the many fsyncs of a job on many partitions by one sync of their whole file system, with
  * syncfs(2) (storage/files/whole-disk.ts).
  */
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { writeFileAgain } from './file-operations.ts'
 import type { FileSystem, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
@@ -33,9 +33,9 @@ export class DeferredSyncs {
    * trusted to sync that disk, or if the path is on another disk than the earlier ones. The first
    * call opens the disk, and must precede the writes, because syncfs reports only later failures.
    */
-  takes(path: string): boolean {
+  covers(path: string): boolean {
     this.#disk ??= this.#fs.openDisk?.(path)
-    return this.#disk !== undefined && this.#disk.holds?.(path) !== false
+    return this.#disk !== undefined && this.#disk.contains?.(path) !== false
   }
 
   /** Records a file whose own sync is skipped. {@link covers} must have returned true for it. */
@@ -97,7 +97,7 @@ export class FileSystemWithoutSyncs extends ForwardingFileSystem {
 
   override syncDirectory(): void {}
 
-  override syncDirectoryAside(): undefined {}
+  override syncDirectoryInBackground(): undefined {}
 }
 
 /**
@@ -111,7 +111,7 @@ export class FileWithoutSync extends ForwardingFile {
     this.#syncs = syncs
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 

@@ -5,23 +5,23 @@
  * syncs by one sync of the disk.
  */
 import { StorageIoError } from '../../base/errors.ts'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { performance, setImmediate } from '../../base/platform/timers.ts'
 import { DeferredSyncs } from './deferred-syncs.ts'
-import type { FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
-import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
+import type { FileSystem, DirEntries, OpenFile, OpenMode } from './file-system.ts'
+import { replaceFileInBackground, syncInBackground, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { isOutOfDescriptors, tryChange } from './io-errors.ts'
 import { replacesAnother } from './names.ts'
-import type { WriteJob, Writer } from './writer.ts'
+import type { WriteJob, BackgroundWriter } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
 
 /**
  * The share of the open descriptors that is evicted at once, so that one search for unused files
  * pays for several openings.
  */
-const GIVEN_UP_AT_ONCE = 1 / 16
+const EVICTED_SHARE = 1 / 16
 /**
  * The number of syncs that {@link DescriptorPool.withDeferredSyncs} still makes one by one. Each
  * takes some milliseconds, so together they take no longer than one sync of a busy disk.
@@ -53,7 +53,7 @@ const CLOSED_AT_ONCE = 200
 const MAX_WRITES_AHEAD = 64
 
 interface PoolOptions {
-  readonly writer?: Writer | undefined
+  readonly writer?: BackgroundWriter | undefined
   /** The unsynced bytes after which a file is synced in the background. */
   readonly earlySyncBytes?: number
 }
@@ -68,7 +68,7 @@ interface PoolOptions {
  * whole file, and Linux reports a failed write to the next descriptor that syncs.
  */
 export class DescriptorPool extends ForwardingFileSystem {
-  readonly writer: Writer
+  readonly writer: BackgroundWriter
   readonly #maxOpen: number
   readonly #earlySyncBytes: number
   /** The files that have a descriptor, with the next candidates for eviction first. */
@@ -79,8 +79,8 @@ export class DescriptorPool extends ForwardingFileSystem {
    */
   readonly #byPath = new Map<string, PooledFile[]>()
   /** The number of syncs that were requested inside {@link withDeferredSyncs}. */
-  #syncs = 0
-  #isSyncedLater = false
+  #syncCount = 0
+  #isDeferringSyncs = false
   #isSyncingAhead = false
   #freesAtOnce = false
   /**
@@ -117,7 +117,7 @@ export class DescriptorPool extends ForwardingFileSystem {
   /** Opens a file of the wrapped file system, after evicting descriptors if the pool is full. */
   openBelow(path: string, mode: OpenMode): OpenFile {
     this.#closeUnclosed(1)
-    if (this.#open.size >= this.#maxOpen) this.#giveUp()
+    if (this.#open.size >= this.#maxOpen) this.#evict()
     return this.#withDescriptor(() => super.open(path, mode))
   }
 
@@ -181,7 +181,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     return this.#withDescriptor(() => super.list(dir, enough))
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     return this.#withDescriptor(() => super.entries(dir))
   }
 
@@ -190,13 +190,13 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   override syncDirectory(dir: string): void {
-    if (!this.#leavesSync(dir)) this.#withDescriptor(() => super.syncDirectory(dir))
+    if (!this.#shouldDeferSync(dir)) this.#withDescriptor(() => super.syncDirectory(dir))
   }
 
-  override syncDirectoryAside(dir: string): Promise<void> | undefined {
-    return super.syncDirectoryAside(dir)?.catch((error: unknown) => {
+  override syncDirectoryInBackground(dir: string): Promise<void> | undefined {
+    return super.syncDirectoryInBackground(dir)?.catch((error: unknown) => {
       this.#makeRoomAfter(error)
-      return super.syncDirectoryAside(dir)
+      return super.syncDirectoryInBackground(dir)
     })
   }
 
@@ -204,12 +204,13 @@ export class DescriptorPool extends ForwardingFileSystem {
    * Works as {@link replaceFileInBackground}, and tries again after evicting descriptors if the
    * process had none left.
    */
-  replaceAside(
+  replaceInBackground(
     path: string,
     pieces: readonly Uint8Array[],
     isWanted: () => boolean,
   ): Promise<boolean> {
-    const replace = (): Promise<boolean> => replaceFileAside(this.below, path, pieces, isWanted)
+    const replace = (): Promise<boolean> =>
+      replaceFileInBackground(this.below, path, pieces, isWanted)
     return replace().catch((error: unknown) => {
       this.#makeRoomAfter(error)
       return isWanted() && replace()
@@ -221,12 +222,12 @@ export class DescriptorPool extends ForwardingFileSystem {
    * further syncs are left to {@link syncDisk}, if the system can sync a whole disk. Until then a
    * power loss can damage those files, in which case the caller must recover the logs.
    */
-  syncLater<T>(work: () => T): T {
-    this.#isSyncedLater = true
+  withDeferredSyncs<T>(work: () => T): T {
+    this.#isDeferringSyncs = true
     try {
       return work()
     } finally {
-      this.#isSyncedLater = false
+      this.#isDeferringSyncs = false
     }
   }
 
@@ -237,14 +238,14 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Returns whether the sync of a file is left to {@link syncDisk}, and records the file if so. */
   defersSync(path: string): boolean {
-    const isLeft = this.#leavesSync(path)
-    if (isLeft) this.#deferred.add(path)
-    return isLeft
+    const isDeferred = this.#shouldDeferSync(path)
+    if (isDeferred) this.#deferred.add(path)
+    return isDeferred
   }
 
-  #leavesSync(path: string): boolean {
-    if (!this.#isSyncedLater || replacesAnother(path)) return false
-    return ++this.#syncs > SYNCED_AT_ONCE && this.#deferred.takes(path)
+  #shouldDeferSync(path: string): boolean {
+    if (!this.#isDeferringSyncs || replacesAnother(path)) return false
+    return ++this.#syncCount > SYNCED_AT_ONCE && this.#deferred.covers(path)
   }
 
   /**
@@ -268,9 +269,9 @@ export class DescriptorPool extends ForwardingFileSystem {
     try {
       super.remove(path)
     } finally {
-      if (file?.closeAside === undefined) file?.close()
+      if (file?.closeInBackground === undefined) file?.close()
       else {
-        const free = file.closeAside.bind(file)
+        const free = file.closeInBackground.bind(file)
         // A failed close is ignored, because the file's name is gone in any case.
         const freed = (): void => void this.#freeingCount--
         this.#freeingCount++
@@ -329,7 +330,7 @@ export class DescriptorPool extends ForwardingFileSystem {
    * another, or nothing could be evicted.
    */
   #makeRoomAfter(error: unknown): void {
-    if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
+    if (!isOutOfDescriptors(error) || this.#evict() === 0) throw error
   }
 
   /**
@@ -337,16 +338,16 @@ export class DescriptorPool extends ForwardingFileSystem {
    * Otherwise it uses the second-chance algorithm, and evicts files that were not used since it
    * last visited them.
    */
-  #giveUp(): number {
+  #evict(): number {
     if (this.#unclosed.length > 0) return this.#closeUnclosed(CLOSED_AT_ONCE)
-    const wanted = Math.max(1, Math.floor(this.#open.size * GIVEN_UP_AT_ONCE))
-    let looksLeft = this.#open.size * 2
+    const wanted = Math.max(1, Math.floor(this.#open.size * EVICTED_SHARE))
+    let visitsLeft = this.#open.size * 2
     let count = 0
     // A file that is added to the end of the set is visited again in this loop.
     for (const file of this.#open) {
-      if (count === wanted || looksLeft-- === 0) break
+      if (count === wanted || visitsLeft-- === 0) break
       this.#open.delete(file)
-      if (file.giveUp()) count++
+      if (file.evict()) count++
       else this.#open.add(file)
     }
     return count
@@ -363,7 +364,7 @@ class PooledFile implements OpenFile {
   readonly #mode: OpenMode
   readonly #inode: number | undefined
   readonly openedSize: number | undefined
-  readonly writer: Writer | undefined
+  readonly writer: BackgroundWriter | undefined
   syncing: Promise<void> | undefined
   /** The descriptor. It is undefined while it is evicted. */
   #file: OpenFile | undefined
@@ -372,7 +373,7 @@ class PooledFile implements OpenFile {
    * The number of pins, which prevent an eviction. A sync that fails never releases its pin,
    * because a new descriptor would not know of the failure.
    */
-  #holds = 0
+  #pinCount = 0
   #isClosed = false
   #unsyncedBytes = 0
   /** The number of changes of the file. It begins at 1, so that the first sync is never skipped. */
@@ -388,7 +389,7 @@ class PooledFile implements OpenFile {
    */
   #failure: unknown
   /** The write that {@link writeAhead} has begun, and that `write` has not confirmed yet. */
-  #ahead:
+  #writtenAhead:
     | { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob }
     | undefined
 
@@ -414,8 +415,8 @@ class PooledFile implements OpenFile {
    * Evicts the descriptor. Returns false instead if the file was used since the last call, or is
    * pinned.
    */
-  giveUp(): boolean {
-    if (this.#wasUsed || this.#holds > 0) {
+  evict(): boolean {
+    if (this.#wasUsed || this.#pinCount > 0) {
       this.#wasUsed = false
       return false
     }
@@ -435,7 +436,7 @@ class PooledFile implements OpenFile {
   }
 
   #change(): OpenFile {
-    this.takeBack()
+    this.discardWriteAhead()
     this.#changes++
     return this.#use()
   }
@@ -467,7 +468,7 @@ class PooledFile implements OpenFile {
     return this.#use().read(target, targetStart, length, position)
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     return this.#use().dataRanges?.(range) ?? [range]
   }
 
@@ -476,12 +477,12 @@ class PooledFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    const ahead = this.#ahead
+    const ahead = this.#writtenAhead
     if (ahead?.bytes === bytes && ahead.position === position && ahead.job.stop() === 'written') {
       // The writer thread has written the bytes already. If the descriptor was evicted since, its
       // successor counts as written to anyway.
       this.#file?.markWritten?.(position)
-      this.#ahead = undefined
+      this.#writtenAhead = undefined
       this.#changes++
     } else {
       const startMs = performance.now()
@@ -492,23 +493,23 @@ class PooledFile implements OpenFile {
   }
 
   writeAhead(bytes: Uint8Array, position: number): Promise<void> {
-    this.takeBack()
+    this.discardWriteAhead()
     const job = this.#pool.writer.write(bytes, position, () => ({
       fd: this.fd,
-      release: this.hold(),
+      release: this.pin(),
     }))
-    this.#ahead = { bytes, position, job }
+    this.#writtenAhead = { bytes, position, job }
     return job.done
   }
 
   /** If the truncation fails, the next change of the file tries it again. */
-  takeBack(): void {
-    if (this.#ahead === undefined) return
-    if (this.#ahead.job.stop() !== 'not begun') {
+  discardWriteAhead(): void {
+    if (this.#writtenAhead === undefined) return
+    if (this.#writtenAhead.job.stop() !== 'not begun') {
       this.#changes++
-      this.#use().truncate(this.#ahead.position)
+      this.#use().truncate(this.#writtenAhead.position)
     }
-    this.#ahead = undefined
+    this.#writtenAhead = undefined
   }
 
   writev(buffers: readonly Uint8Array[], position: number): void {
@@ -526,7 +527,7 @@ class PooledFile implements OpenFile {
   }
 
   syncAhead(): Promise<void> {
-    const synced = this.#syncHeld()
+    const synced = this.#syncPinned()
     const ended = (): void => {
       if (this.syncing === syncing) this.syncing = undefined
     }
@@ -534,14 +535,14 @@ class PooledFile implements OpenFile {
     return synced
   }
 
-  async #syncHeld(): Promise<void> {
+  async #syncPinned(): Promise<void> {
     const changes = this.#changes
     if (changes === this.#syncedChanges) return
     const file = this.#use()
     this.#unsyncedBytes = 0
-    this.#holds++
-    await syncAside(file)
-    this.#holds--
+    this.#pinCount++
+    await syncInBackground(file)
+    this.#pinCount--
     this.#syncedChanges = changes
   }
 
@@ -553,13 +554,13 @@ class PooledFile implements OpenFile {
     this.#unsyncedBytes = 0
     if (this.#changes === this.#syncedChanges || this.#pool.defersSync(this.path)) return
     const file = this.#use()
-    this.#holds++
+    this.#pinCount++
     file.sync()
-    this.#holds--
+    this.#pinCount--
   }
 
   size(): number {
-    this.takeBack()
+    this.discardWriteAhead()
     return this.#use().size()
   }
 
@@ -567,13 +568,13 @@ class PooledFile implements OpenFile {
     return this.#file?.isUntouched?.(bytes) === true
   }
 
-  hold(): () => void {
-    const release = this.#use().hold?.()
-    this.#holds++
-    let isHeld = true
+  pin(): () => void {
+    const release = this.#use().pin?.()
+    this.#pinCount++
+    let isPinned = true
     return () => {
-      if (isHeld) this.#holds--
-      isHeld = false
+      if (isPinned) this.#pinCount--
+      isPinned = false
       release?.()
     }
   }
@@ -582,8 +583,8 @@ class PooledFile implements OpenFile {
     if (this.#isClosed) return
     // Only an abandoned log closes a file with an unconfirmed write. If the truncation fails, that
     // log's recovery checks the bytes that stay.
-    tryChange(() => this.takeBack())
-    this.#ahead = undefined
+    tryChange(() => this.discardWriteAhead())
+    this.#writtenAhead = undefined
     this.#isClosed = true
     this.#pool.close(this, this.#file)
   }

@@ -7,15 +7,15 @@ import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { StorageIoError } from '../../base/errors.ts'
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
-import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
+import { type FileExtent, dataRangesOf } from '../../base/platform/file-holes.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
 import { diskTypeOf, isLocal } from './disk-type.ts'
-import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
+import type { EntryKind, FileSystem, DirEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
-import { FileSyncs, syncNames, syncNamesAside } from './file-syncs.ts'
+import { FileSyncs, syncDirectoryFd, syncDirectoryFdInBackground } from './file-syncs.ts'
 import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
-import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
+import { withStorageIoError, osErrorCode, storageIoError } from './io-errors.ts'
 import { openDisk } from './whole-disk.ts'
 import { isZeroBytes } from './zeros.ts'
 
@@ -36,7 +36,7 @@ class DiskFile implements OpenFile {
   readonly inode: number
   readonly openedSize: number
   #fd: number
-  #holds = 0
+  #pinCount = 0
   #isClosed = false
   /**
    * Whether the file's link count would show that its path was removed. It is undefined until
@@ -60,7 +60,7 @@ class DiskFile implements OpenFile {
    * Returns the descriptor, or throws if the file is closed. After `close` the number may already
    * belong to another file.
    */
-  #open(action: string): number {
+  #descriptorFor(action: string): number {
     if (this.#fd < 0) {
       throw new StorageIoError(`cannot ${action} ${this.path}: the file is closed`, {
         file: this.path,
@@ -70,7 +70,7 @@ class DiskFile implements OpenFile {
   }
 
   read(target: Uint8Array, targetStart: number, length: number, position: number): number {
-    const fd = this.#open('read')
+    const fd = this.#descriptorFor('read')
     let done = 0
     try {
       while (done < length) {
@@ -84,8 +84,8 @@ class DiskFile implements OpenFile {
     return done
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
-    return dataRangesOf(this.#open('read'), range)
+  dataRanges(range: FileExtent): readonly FileExtent[] {
+    return dataRangesOf(this.#descriptorFor('read'), range)
   }
 
   write(bytes: Uint8Array, position: number): void {
@@ -94,7 +94,7 @@ class DiskFile implements OpenFile {
   }
 
   #write(bytes: Uint8Array, position: number): void {
-    const fd = this.#open('write to')
+    const fd = this.#descriptorFor('write to')
     let done = 0
     try {
       while (done < bytes.length) {
@@ -116,7 +116,7 @@ class DiskFile implements OpenFile {
   }
 
   #writeCall(buffers: readonly Uint8Array[], position: number): number {
-    const fd = this.#open('write to')
+    const fd = this.#descriptorFor('write to')
     this.markWritten(position)
     try {
       return fs.writevSync(fd, buffers, position)
@@ -126,7 +126,7 @@ class DiskFile implements OpenFile {
   }
 
   markWritten(position: number): void {
-    this.#syncs.ensureSound()
+    this.#syncs.throwIfFailed()
     this.#syncs.changed(position)
   }
 
@@ -143,30 +143,30 @@ class DiskFile implements OpenFile {
   }
 
   truncate(length: number): void {
-    const fd = this.#open('resize')
+    const fd = this.#descriptorFor('resize')
     this.#syncs.changed(length)
-    attempt('resize', this.path, () => fs.ftruncateSync(fd, length))
+    withStorageIoError('resize', this.path, () => fs.ftruncateSync(fd, length))
   }
 
   sync(): void {
-    this.#open('sync')
+    this.#descriptorFor('sync')
     this.#syncs.sync()
   }
 
   prefetch(position: number, length: number): Promise<void> {
-    const release = this.hold()
+    const release = this.pin()
     const targets = new Array<Buffer>(Math.ceil(length / DISCARDED.length)).fill(DISCARDED)
     return readv(this.#fd, targets, position).then(release, release)
   }
 
   async syncAhead(): Promise<void> {
-    this.#open('sync')
+    this.#descriptorFor('sync')
     await this.#syncs.syncAhead()
   }
 
   size(): number {
-    const fd = this.#open('examine')
-    return attempt('examine', this.path, () => fs.fstatSync(fd).size)
+    const fd = this.#descriptorFor('examine')
+    return withStorageIoError('examine', this.path, () => fs.fstatSync(fd).size)
   }
 
   isUntouched(bytes: number): boolean {
@@ -183,29 +183,29 @@ class DiskFile implements OpenFile {
     }
   }
 
-  hold(): () => void {
-    this.#open('hold')
-    this.#holds++
-    let isHeld = true
+  pin(): () => void {
+    this.#descriptorFor('hold')
+    this.#pinCount++
+    let isPinned = true
     return () => {
-      if (!isHeld) return
-      isHeld = false
-      this.#holds--
+      if (!isPinned) return
+      isPinned = false
+      this.#pinCount--
       // The file may have been removed meanwhile, and then its last close frees its blocks, which
       // is slow.
-      if (this.#isClosed && this.#holds === 0) void this.closeAside()
+      if (this.#isClosed && this.#pinCount === 0) void this.closeInBackground()
     }
   }
 
   close(): void {
     this.#isClosed = true
-    if (this.#fd < 0 || this.#holds > 0) return
+    if (this.#fd < 0 || this.#pinCount > 0) return
     const fd = this.#fd
     this.#fd = -1 // even when close fails: the descriptor is gone then, too
-    attempt('close', this.path, () => fs.closeSync(fd))
+    withStorageIoError('close', this.path, () => fs.closeSync(fd))
   }
 
-  async closeAside(): Promise<void> {
+  async closeInBackground(): Promise<void> {
     this.#isClosed = true
     const fd = this.#fd
     this.#fd = -1
@@ -219,13 +219,13 @@ const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_NONBLOCK, O_NOFOLLOW, O_NOCTTY } = 
  * The flags that keep `open` from waiting for a FIFO's other end, following a link, or acquiring a
  * terminal. Windows has none of them.
  */
-const SAFE = (O_NONBLOCK ?? 0) | (O_NOFOLLOW ?? 0) | (O_NOCTTY ?? 0)
+const SAFE_OPEN_FLAGS = (O_NONBLOCK ?? 0) | (O_NOFOLLOW ?? 0) | (O_NOCTTY ?? 0)
 
 const FLAGS: Readonly<Record<OpenMode, number>> = {
-  read: O_RDONLY | SAFE,
-  'read-write': O_RDWR | SAFE,
-  create: O_RDWR | O_CREAT | SAFE,
-  'create-new': O_RDWR | O_CREAT | O_EXCL | SAFE,
+  read: O_RDONLY | SAFE_OPEN_FLAGS,
+  'read-write': O_RDWR | SAFE_OPEN_FLAGS,
+  create: O_RDWR | O_CREAT | SAFE_OPEN_FLAGS,
+  'create-new': O_RDWR | O_CREAT | O_EXCL | SAFE_OPEN_FLAGS,
 }
 
 function kindOf(stats: fs.Stats): string {
@@ -244,17 +244,17 @@ function kindOfEntry(entry: fs.Dirent): EntryKind {
 function names(dir: string, enough: number | undefined): string[] {
   if (enough === undefined) return fs.readdirSync(dir)
   const found: string[] = []
-  const folder = fs.opendirSync(dir)
+  const handle = fs.opendirSync(dir)
   try {
-    for (let entry; found.length < enough && (entry = folder.readSync()) !== null;)
+    for (let entry; found.length < enough && (entry = handle.readSync()) !== null;)
       found.push(entry.name)
   } finally {
-    folder.closeSync()
+    handle.closeSync()
   }
   return found
 }
 
-function entries(dir: string): FolderEntries | undefined {
+function entries(dir: string): DirEntries | undefined {
   try {
     const found = fs.readdirSync(dir, { withFileTypes: true })
     found.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -276,7 +276,7 @@ function requireRegularFile(action: string, path: string, stats: fs.Stats): void
 }
 
 function open(path: string, mode: OpenMode, File = DiskFile): DiskFile {
-  return attempt('open', path, () => {
+  return withStorageIoError('open', path, () => {
     const isNew = mode === 'create-new' || (mode === 'create' && !fs.existsSync(path))
     const fd = fs.openSync(path, FLAGS[mode])
     try {
@@ -306,7 +306,7 @@ function makeDirectory(dir: string): void {
 }
 
 function lstat(path: string): fs.Stats | undefined {
-  return attempt('examine', path, () => {
+  return withStorageIoError('examine', path, () => {
     try {
       return fs.lstatSync(path, { throwIfNoEntry: false })
     } catch (error) {
@@ -351,34 +351,34 @@ export const diskFileSystem: FileSystem = {
     return readWhole(open(path, 'read'), path, maxBytes)
   },
 
-  list: (dir, enough) => attempt('list', dir, () => names(dir, enough).sort()),
+  list: (dir, enough) => withStorageIoError('list', dir, () => names(dir, enough).sort()),
 
-  entries: (dir) => attempt('list', dir, () => entries(dir)),
+  entries: (dir) => withStorageIoError('list', dir, () => entries(dir)),
 
   makeDirectory(dir) {
-    attempt('create directory', dir, () => {
+    withStorageIoError('create directory', dir, () => {
       makeDirectory(dir)
     })
   },
 
   rename(from, to) {
-    attempt(`rename to ${to}`, from, () => fs.renameSync(from, to))
+    withStorageIoError(`rename to ${to}`, from, () => fs.renameSync(from, to))
   },
 
   remove(path) {
-    attempt('remove', path, () => unlessMissing(() => fs.unlinkSync(path)))
+    withStorageIoError('remove', path, () => unlessMissing(() => fs.unlinkSync(path)))
   },
 
   removeDirectory(dir) {
-    attempt('remove directory', dir, () => unlessMissing(() => fs.rmdirSync(dir)))
+    withStorageIoError('remove directory', dir, () => unlessMissing(() => fs.rmdirSync(dir)))
   },
 
   link(from, to) {
-    attempt(`link to ${to}`, from, () => fs.linkSync(from, to))
+    withStorageIoError(`link to ${to}`, from, () => fs.linkSync(from, to))
   },
 
   copy(from, to) {
-    attempt(`copy to ${to}`, from, () => {
+    withStorageIoError(`copy to ${to}`, from, () => {
       // Copying a FIFO would wait for a writer.
       requireRegularFile('copy', from, fs.lstatSync(from))
       fs.copyFileSync(from, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE)
@@ -387,26 +387,28 @@ export const diskFileSystem: FileSystem = {
   },
 
   setModified(path, mtimeMs) {
-    attempt('set the time of', path, () => fs.utimesSync(path, mtimeMs / 1000, mtimeMs / 1000))
+    withStorageIoError('set the time of', path, () =>
+      fs.utimesSync(path, mtimeMs / 1000, mtimeMs / 1000),
+    )
   },
 
   syncDirectory(dir) {
     if (!syncsDirectories()) return
-    const fd = attempt('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
+    const fd = withStorageIoError('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
     try {
-      syncNames(dir, fd)
+      syncDirectoryFd(dir, fd)
     } finally {
       fs.closeSync(fd)
     }
   },
 
-  async syncDirectoryAside(dir) {
+  async syncDirectoryInBackground(dir) {
     if (!syncsDirectories()) return
     // The directory is opened synchronously, because it may be renamed before a thread has time for
     // it.
-    const fd = attempt('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
+    const fd = withStorageIoError('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
     try {
-      await syncNamesAside(dir, fd)
+      await syncDirectoryFdInBackground(dir, fd)
     } finally {
       fs.closeSync(fd)
     }
@@ -433,6 +435,6 @@ export const unsyncedFileSystem: FileSystem = {
   ...diskFileSystem,
   open: (path, mode) => open(path, mode, UnsyncedFile),
   syncDirectory: () => undefined,
-  syncDirectoryAside: () => Promise.resolve(),
+  syncDirectoryInBackground: () => Promise.resolve(),
   openDisk: undefined,
 }

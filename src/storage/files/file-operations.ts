@@ -10,7 +10,7 @@ import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
 import { isPermissionDenied, tryChange } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'
-import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
+import type { FileSystem, DirEntries, OpenFile } from './file-system.ts'
 
 const COPY_BYTES = 1024 * 1024
 
@@ -47,7 +47,7 @@ export function replaceFile(
  * @param isWanted is called right before the rename, and cancels the replacement by returning false
  * @returns false if the replacement was cancelled
  */
-export async function replaceFileAside(
+export async function replaceFileInBackground(
   fileSystem: FileSystem,
   path: string,
   pieces: readonly Uint8Array[],
@@ -63,18 +63,18 @@ export async function replaceFileAside(
       file.write(piece, position)
       position += piece.length
     }
-    await syncAside(file)
+    await syncInBackground(file)
   })
   if (!isWanted()) return false
   // The old file is kept open and then closed in the background. The disk frees its blocks with its
   // last descriptor, which may take as long as a sync.
-  const isHeld = file.closeAside !== undefined && renamesOpenFiles()
-  const old = isHeld ? tryOpen(fileSystem, path) : undefined
+  const keepsOldOpen = file.closeInBackground !== undefined && renamesOpenFiles()
+  const old = keepsOldOpen ? tryOpen(fileSystem, path) : undefined
   try {
     fileSystem.rename(temporary, path)
-    await syncFolderAside(fileSystem, dirname(path))
+    await syncDirInBackground(fileSystem, dirname(path))
   } finally {
-    await old?.closeAside?.()
+    await old?.closeInBackground?.()
   }
   return true
 }
@@ -155,7 +155,7 @@ export function tryOpen(fileSystem: FileSystem, path: string): OpenFile | undefi
 }
 
 /** Syncs a file in another thread, or synchronously if the file does not support that. */
-export async function syncAside(file: OpenFile): Promise<void> {
+export async function syncInBackground(file: OpenFile): Promise<void> {
   if (file.syncAhead === undefined) file.sync()
   else await file.syncAhead()
 }
@@ -163,8 +163,8 @@ export async function syncAside(file: OpenFile): Promise<void> {
 /**
  * Syncs a directory in another thread, or synchronously if the file system does not support that.
  */
-export async function syncFolderAside(fileSystem: FileSystem, dir: string): Promise<void> {
-  const synced = fileSystem.syncDirectoryAside?.(dir)
+export async function syncDirInBackground(fileSystem: FileSystem, dir: string): Promise<void> {
+  const synced = fileSystem.syncDirectoryInBackground?.(dir)
   if (synced === undefined) fileSystem.syncDirectory(dir)
   await synced
 }
@@ -196,7 +196,7 @@ export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffe
  * Works as {@link FileSystem.entries} on any file system. If the kinds of the entries are unknown,
  * all are `other`.
  */
-export function entriesOf(fs: FileSystem, dir: string): FolderEntries {
+export function entriesOf(fs: FileSystem, dir: string): DirEntries {
   return fs.entries?.(dir) ?? new Map(fs.list(dir).map((name) => [name, 'other']))
 }
 

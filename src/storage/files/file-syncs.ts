@@ -16,13 +16,13 @@ import { type SyncError, syncError } from './io-errors.ts'
 
 const fsync = promisify(fs.fsync)
 
-type SyncedFile = Required<Pick<OpenFile, 'path' | 'fd' | 'inode' | 'hold' | 'writeAgain'>>
+type SyncedFile = Required<Pick<OpenFile, 'path' | 'fd' | 'inode' | 'pin' | 'writeAgain'>>
 
 /**
  * The inodes of the files that could not be written again after a failed sync. Their next sync, on
  * whichever descriptor, must rewrite them first.
  */
-const UNWRITTEN = new Set<number | undefined>()
+const INODES_TO_REWRITE = new Set<number | undefined>()
 
 /**
  * Makes the syncs of one descriptor. They never overlap on it, because Linux would report a failed
@@ -55,7 +55,7 @@ export class FileSyncs {
   }
 
   /** Throws the failure of an earlier sync, if there was one. */
-  ensureSound(): void {
+  throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
@@ -71,7 +71,7 @@ export class FileSyncs {
    */
   sync(): void {
     this.#syncAtOnce()
-    this.ensureSound()
+    this.throwIfFailed()
   }
 
   /**
@@ -84,7 +84,7 @@ export class FileSyncs {
     // has nothing to do.
     for (let tries = 0; tries < 2 && this.#unsyncedFrom !== Infinity; tries++) {
       try {
-        if (UNWRITTEN.has(this.#file.inode)) this.#writeAgain(0)
+        if (INODES_TO_REWRITE.has(this.#file.inode)) this.#writeAgain(0)
         fs.fsyncSync(this.#spare ?? this.#file.fd)
         this.#unsyncedFrom = this.#changedFrom = Infinity
       } catch (error) {
@@ -98,11 +98,11 @@ export class FileSyncs {
     if (this.#running === undefined) await this.#begin()
     else if (this.#changedFrom === Infinity) await this.#running
     else await (this.#next ??= this.#follow(this.#running))
-    this.ensureSound()
+    this.throwIfFailed()
   }
 
   async #follow(running: Promise<void>): Promise<void> {
-    const release = this.#file.hold()
+    const release = this.#file.pin()
     await running
     this.#next = undefined
     await (this.#running ?? this.#begin())
@@ -119,7 +119,7 @@ export class FileSyncs {
     // a failure that was already reported.
     const spare = (this.#spare = openSpare(this.#file.fd))
     if (spare === undefined && reportsToEachDescriptor()) return void this.#syncAtOnce()
-    const release = this.#file.hold()
+    const release = this.#file.pin()
     this.#running = this.#syncInThread().then(() => {
       this.#running = this.#spare = undefined
       if (spare !== undefined) fs.closeSync(spare)
@@ -132,7 +132,7 @@ export class FileSyncs {
     for (let tries = 0; tries < 2; tries++) {
       const from = this.#unsyncedFrom
       try {
-        if (UNWRITTEN.has(this.#file.inode)) this.#writeAgain(0)
+        if (INODES_TO_REWRITE.has(this.#file.inode)) this.#writeAgain(0)
         this.#changedFrom = Infinity
         await fsync(this.#file.fd)
         this.#unsyncedFrom = this.#changedFrom
@@ -146,16 +146,16 @@ export class FileSyncs {
   #fail(error: unknown, from: number): void {
     this.#failure ??= syncError('sync', this.#file.path, error)
     try {
-      if (!UNWRITTEN.has(this.#file.inode)) this.#writeAgain(from)
+      if (!INODES_TO_REWRITE.has(this.#file.inode)) this.#writeAgain(from)
     } catch (second) {
       if (!(second instanceof StorageIoError)) throw second
     }
   }
 
   #writeAgain(from: number): void {
-    UNWRITTEN.add(this.#file.inode)
+    INODES_TO_REWRITE.add(this.#file.inode)
     this.#file.writeAgain(from)
-    UNWRITTEN.delete(this.#file.inode)
+    INODES_TO_REWRITE.delete(this.#file.inode)
   }
 }
 
@@ -165,7 +165,7 @@ export class FileSyncs {
  * the sake of the next writer, which will find the entries and have no reason to sync them. The
  * first failure is thrown in any case.
  */
-export function syncNames(dir: string, fd: number): void {
+export function syncDirectoryFd(dir: string, fd: number): void {
   try {
     fs.fsyncSync(fd)
   } catch (error) {
@@ -179,7 +179,7 @@ export function syncNames(dir: string, fd: number): void {
 }
 
 /** Works as {@link syncDirectoryFd} in another thread. */
-export function syncNamesAside(dir: string, fd: number): Promise<void> {
+export function syncDirectoryFdInBackground(dir: string, fd: number): Promise<void> {
   return fsync(fd).catch(async (error: unknown) => {
     await fsync(fd).catch(() => undefined)
     throw syncError('sync directory', dir, error)

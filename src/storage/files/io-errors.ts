@@ -59,7 +59,7 @@ export function syncError(action: string, path: string, cause: unknown): SyncErr
 }
 
 /** Runs one file operation, and turns its error into a {@link StorageIoError}. */
-export function attempt<T>(action: string, path: string, operation: () => T): T {
+export function withStorageIoError<T>(action: string, path: string, operation: () => T): T {
   try {
     return operation()
   } catch (error) {

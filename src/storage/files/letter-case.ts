@@ -7,7 +7,7 @@
 import { existsSync, lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { parseFileName, parsePartitionFolder } from './names.ts'
+import { parseFileName, parsePartitionDir } from './names.ts'
 import { diskFileSystem } from './disk.ts'
 
 /**
@@ -52,7 +52,7 @@ function relativeIfExact(absolute: string): string {
 function storedName(path: string): string {
   const name = basename(path)
   const lower = name.toLowerCase()
-  if ((parsePartitionFolder(lower) ?? parseFileName(lower)) === undefined) return name
+  if ((parsePartitionDir(lower) ?? parseFileName(lower)) === undefined) return name
   const other = name === lower ? name.toUpperCase() : lower
   if (other === name || !existsSync(join(dirname(path), other)) || !existsSync(path)) return name
   const names = candidates(path)

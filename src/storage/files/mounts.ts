@@ -31,7 +31,9 @@ export interface LogOrigin {
    * The standalone file that is mounted under Kafka's name, if the path is one. If `hasOffset` is
    * false, the offset in that name is made up.
    */
-  readonly looseFile?: { readonly hasOffset: boolean; readonly shown: string } | undefined
+  readonly standaloneFile?:
+    | { readonly hasOffset: boolean; readonly displayPath: string }
+    | undefined
   /** Whether the partition directory was put together from several standalone files. */
   readonly isJoined: boolean
   /**

@@ -44,7 +44,7 @@ export const PARTITION_LOCK_NAME = '.lock'
 /** The file with the offsets of a partition outside a log directory. */
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
 /** The prefix of a directory in a partition that holds the backup of a repair. */
-export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
+export const BACKUP_DIR_PREFIX = 'kafkats-cut-'
 /** The prefix of a file in a partition that holds the path of a backup in another place. */
 export const BACKUP_POINTER_PREFIX = 'kafkats-backup-'
 /**
@@ -64,11 +64,11 @@ export const SALT_SECRET_NAME = 'kafkats-salts.secret'
 /**
  * Returns the name of a lease file, with which a restore keeps a mirror from changing some topics.
  */
-export function mirrorHoldName(id: string): string {
+export function mirrorLeaseName(id: string): string {
   return `kafkats-mirror-hold-${id}.json`
 }
 
-export function isMirrorHoldName(name: string): boolean {
+export function isMirrorLeaseName(name: string): boolean {
   return /^kafkats-mirror-hold-.+\.json$/.test(name)
 }
 
@@ -82,7 +82,7 @@ const OWN_FILE_NAMES = [
 
 /** Whether kafkats stores data under this name in a partition or a log directory, so that no output may replace it. */
 export function isOwnFileName(name: string): boolean {
-  return OWN_FILE_NAMES.includes(name) || isMirrorHoldName(name) || isBackupPointer(name)
+  return OWN_FILE_NAMES.includes(name) || isMirrorLeaseName(name) || isBackupPointer(name)
 }
 
 /** Whether a name is that of the pointer to a backup, or of its `.tmp` file. */
@@ -99,7 +99,7 @@ export function isLeftByWriter(name: string): boolean {
     [PARTITION_LOCK_NAME, OWN_CHECKPOINT_NAME].some(
       (own) => name === own || name.startsWith(`${own}.`),
     ) ||
-    name.startsWith(BACKUP_FOLDER_PREFIX) ||
+    name.startsWith(BACKUP_DIR_PREFIX) ||
     isBackupPointer(name)
   )
 }
@@ -111,7 +111,7 @@ export function isLeftByWriter(name: string): boolean {
 export function isOwnEntry(name: string): boolean {
   return (
     isLeftByWriter(name) ||
-    [UNFINISHED_NAME, REPLACED_TOPICS_FOLDER].includes(name) ||
+    [UNFINISHED_NAME, REPLACED_TOPICS_DIR].includes(name) ||
     UNSHARED_DRAFT_END.test(name)
   )
 }
@@ -252,31 +252,31 @@ export function parseFileName(name: string): PartitionFileName | undefined {
  * Whether a directory with this entry still counts as empty. A new volume, git and macOS leave
  * these entries.
  */
-export function isInEmptyFolder(name: string): boolean {
+export function isIgnoredInEmptyDir(name: string): boolean {
   return ['lost+found', '.gitkeep', '.gitignore', '.DS_Store'].includes(name)
 }
 
-export const DELETE_FOLDER_SUFFIX = '-delete'
-export const STRAY_FOLDER_SUFFIX = '-stray'
+export const DELETE_DIR_SUFFIX = '-delete'
+export const STRAY_DIR_SUFFIX = '-stray'
 
 /**
  * The directory in which a mirror keeps the topics that were replaced by new topics of the same
  * name. It is named like a stray partition, because Kafka does not start with other directories in
  * a log directory.
  */
-export const REPLACED_TOPICS_FOLDER = 'topics-0.replaced-stray'
+export const REPLACED_TOPICS_DIR = 'topics-0.replaced-stray'
 
-export type FolderSuffix = '-delete' | '-stray' | '-future'
+export type DirSuffix = '-delete' | '-stray' | '-future'
 
 /** The parts of a partition directory's name. */
-export interface PartitionFolder {
+export interface PartitionDir {
   readonly topic: string
   readonly partition: number
   /**
    * The suffix of a directory that is deleted, stray or a future replica. It is absent for a live
    * replica.
    */
-  readonly suffix?: FolderSuffix
+  readonly suffix?: DirSuffix
 }
 
 /**
@@ -284,9 +284,9 @@ export interface PartitionFolder {
  * Kafka would not take it for a partition. The topic may be shortened in a `-delete` or `-stray`
  * name, and is not validated: see {@link isValidTopicName}.
  */
-export function parsePartitionFolder(name: string): PartitionFolder | undefined {
-  if (name === REPLACED_TOPICS_FOLDER) return undefined
-  const suffix = /-(?:delete|stray|future)$/.exec(name)?.[0] as FolderSuffix | undefined
+export function parsePartitionDir(name: string): PartitionDir | undefined {
+  if (name === REPLACED_TOPICS_DIR) return undefined
+  const suffix = /-(?:delete|stray|future)$/.exec(name)?.[0] as DirSuffix | undefined
   // A topic may be called "to-delete", but then its directory is "to-delete-0".
   if (suffix !== undefined && !/^\S+-\S+\.\S+-(?:delete|stray|future)$/.test(name)) return undefined
   const bare = suffix === undefined ? name : name.slice(0, name.lastIndexOf('.'))
@@ -300,31 +300,31 @@ export function parsePartitionFolder(name: string): PartitionFolder | undefined 
 }
 
 /** Whether a directory is that of a live replica: named `topic-partition`, without `-delete`, `-stray` or `-future`. */
-export function isLivePartitionFolder(name: string): boolean {
-  const folder = parsePartitionFolder(name)
-  return folder !== undefined && folder.suffix === undefined
+export function isLivePartitionDir(name: string): boolean {
+  const parsed = parsePartitionDir(name)
+  return parsed !== undefined && parsed.suffix === undefined
 }
 
 /**
  * Whether the checkpoints of a log directory have a line for a directory of this name. They do for
  * a live replica, except for the metadata log, which Kafka's log manager does not know.
  */
-export function isCheckpointedFolder(name: string): boolean {
-  return isLivePartitionFolder(name) && parsePartitionFolder(name)?.topic !== '__cluster_metadata'
+export function isCheckpointedDir(name: string): boolean {
+  return isLivePartitionDir(name) && parsePartitionDir(name)?.topic !== '__cluster_metadata'
 }
 
 /**
  * Returns the key of a partition directory in the checkpoints. The partition is normalized as a
  * number, so the key of `orders-00` is `orders-0`.
  */
-export function checkpointedName(folder: string): string {
-  const found = parsePartitionFolder(folder)
-  if (found?.suffix !== undefined || found === undefined) return folder
-  return partitionFolderName(found.topic, found.partition)
+export function checkpointedName(dirName: string): string {
+  const found = parsePartitionDir(dirName)
+  if (found?.suffix !== undefined || found === undefined) return dirName
+  return partitionDirName(found.topic, found.partition)
 }
 
 /** Returns the directory name of a live replica. */
-export function partitionFolderName(topic: string, partition: number): string {
+export function partitionDirName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
@@ -336,20 +336,20 @@ export function partitionFolderName(topic: string, partition: number): string {
  *
  * @param id a UUID in base64url, which makes the name unique
  */
-export function asideName(name: string, id: string, folderSuffix: FolderSuffix): string {
-  const suffix = `.${Buffer.from(id, 'base64url').toString('hex')}${folderSuffix}`
+export function retiredDirName(name: string, id: string, dirSuffix: DirSuffix): string {
+  const suffix = `.${Buffer.from(id, 'base64url').toString('hex')}${dirSuffix}`
   // Only the topic is shortened to fit the length limit, because a broker refuses a directory
   // without a partition number.
   const numberAt = name.lastIndexOf('-')
   const rest = `${name.slice(numberAt)}${suffix}`
-  return `${name.slice(0, Math.min(numberAt, MAX_FOLDER_NAME_LENGTH - rest.length))}${rest}`
+  return `${name.slice(0, Math.min(numberAt, MAX_DIR_NAME_LENGTH - rest.length))}${rest}`
 }
 
 /** Whether `dirName` is a {@link retiredDirName} of the partition `name`. */
-export function isAsideNameOf(folder: string, name: string, folderSuffix: FolderSuffix): boolean {
-  const hex = /\.([0-9a-f]+)-[a-z]+$/.exec(folder)?.[1]
+export function isRetiredNameOf(dirName: string, name: string, dirSuffix: DirSuffix): boolean {
+  const hex = /\.([0-9a-f]+)-[a-z]+$/.exec(dirName)?.[1]
   if (hex === undefined) return false
-  return folder === asideName(name, Buffer.from(hex, 'hex').toString('base64url'), folderSuffix)
+  return dirName === retiredDirName(name, Buffer.from(hex, 'hex').toString('base64url'), dirSuffix)
 }
 
 export const MAX_TOPIC_NAME_LENGTH = 249
@@ -357,7 +357,7 @@ export const MAX_TOPIC_NAME_LENGTH = 249
  * The longest name of a directory. A topic with the longest name exceeds it from partition 100,000
  * on.
  */
-export const MAX_FOLDER_NAME_LENGTH = 255
+export const MAX_DIR_NAME_LENGTH = 255
 
 /**
  * Whether Kafka accepts a topic name: 1 to 249 characters of `[a-zA-Z0-9._-]`, and neither `.` nor

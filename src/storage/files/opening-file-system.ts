@@ -3,7 +3,7 @@ import type {
   EntryKind,
   FileStat,
   FileSystem,
-  FolderEntries,
+  DirEntries,
   OpenFile,
   OpenMode,
 } from './file-system.ts'
@@ -51,7 +51,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   succeed(): void {
     this.#files = undefined
     this.#writable.clear()
-    this.#forget()
+    this.#clearCache()
   }
 
   /**
@@ -69,16 +69,16 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     this.succeed()
   }
 
-  #forget(): void {
+  #clearCache(): void {
     this.#listed = undefined
     this.#examined.clear()
   }
 
-  #names(): FolderEntries {
+  #names(): DirEntries {
     return (this.#listed ??= new Map(entriesOf(this.below, this.#dir)))
   }
 
-  #sortedNames(): FolderEntries {
+  #sortedNames(): DirEntries {
     if (!this.#isSorted)
       this.#listed = new Map([...this.#names()].sort(([a], [b]) => (a < b ? -1 : 1)))
     this.#isSorted = true
@@ -97,7 +97,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     return [...this.#sortedNames().keys()]
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     return this.#files === undefined || dir !== this.#dir ? super.entries(dir) : this.#sortedNames()
   }
 
@@ -129,7 +129,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
       this.#examined.delete(path)
       return this.#open(path, mode)
     }
-    this.#forget()
+    this.#clearCache()
     const file = this.#open(path, mode)
     if (name !== undefined && listed !== undefined) {
       this.#listed = listed.set(name, 'file')
@@ -145,14 +145,14 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override makeDirectory(dir: string): void {
-    this.#forget()
+    this.#clearCache()
     super.makeDirectory(dir)
   }
 
   override rename(from: string, to: string): void {
     const [old, name] = [this.#nameOf(from), this.#nameOf(to)]
     const listed = this.#listed
-    this.#forget()
+    this.#clearCache()
     if (this.#writable.has(from)) this.#writable.add(to)
     super.rename(from, to)
     // Renaming a file to another link of itself keeps both names.
@@ -167,7 +167,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   override remove(path: string): void {
     const name = this.#nameOf(path)
     const listed = this.#listed
-    this.#forget()
+    this.#clearCache()
     super.remove(path)
     if (name === undefined) return
     listed?.delete(name)
@@ -175,22 +175,22 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override removeDirectory(dir: string): void {
-    this.#forget()
+    this.#clearCache()
     super.removeDirectory(dir)
   }
 
   override link(from: string, to: string): void {
-    this.#forget()
+    this.#clearCache()
     super.link(from, to)
   }
 
   override copy(from: string, to: string): void {
-    this.#forget()
+    this.#clearCache()
     super.copy(from, to)
   }
 
   override setModified(path: string, mtimeMs: number): void {
-    this.#forget()
+    this.#clearCache()
     super.setModified(path, mtimeMs)
   }
 }

@@ -7,7 +7,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { writeEach } from './forwarding.ts'
 import { systemError } from './io-errors.ts'
@@ -41,7 +41,7 @@ const PAGE_BYTES = 4096
 const COMPARE_BYTES = 64 * 1024
 
 /** A file or directory of the overlay. Like an inode, it may have several names. */
-interface Node {
+interface OverlayNode {
   readonly isDirectory: boolean
   /**
    * The path in the wrapped file system that supplies the unchanged bytes. It is undefined for a
@@ -78,27 +78,27 @@ export class OverlayFileSystem implements FileSystem {
    * The node of each path that the overlay has used, by absolute path. The value is undefined for a
    * path that was removed.
    */
-  readonly #names = new Map<string, Node | undefined>()
+  readonly #names = new Map<string, OverlayNode | undefined>()
   /** The names in `#names`, grouped by their directory. */
-  readonly #folders = new Map<string, Set<string>>()
+  readonly #namesByDir = new Map<string, Set<string>>()
   /** The cached listings of directories. They are sorted only when `list` is called. */
   readonly #listings = new Map<
     string,
     { readonly names: Set<string>; sorted?: string[] | undefined }
   >()
   /** The nodes of the wrapped file system's files, by the path that they have there. */
-  readonly #originals = new Map<string, Node>()
+  readonly #originals = new Map<string, OverlayNode>()
 
   constructor(below: FileSystem) {
     this.below = below
   }
 
-  #put(path: string, node: Node | undefined): void {
+  #put(path: string, node: OverlayNode | undefined): void {
     this.#names.set(path, node)
-    const folder = dirname(path)
-    const names = this.#folders.get(folder) ?? new Set()
-    this.#folders.set(folder, names.add(basename(path)))
-    const listing = this.#listings.get(folder)
+    const parent = dirname(path)
+    const names = this.#namesByDir.get(parent) ?? new Set()
+    this.#namesByDir.set(parent, names.add(basename(path)))
+    const listing = this.#listings.get(parent)
     if (listing !== undefined && listing.names.has(basename(path)) !== (node !== undefined)) {
       if (node === undefined) listing.names.delete(basename(path))
       else listing.names.add(basename(path))
@@ -176,7 +176,7 @@ export class OverlayFileSystem implements FileSystem {
    * Whether the wrapped file at `path` can be opened for a comparison. A file that was replaced
    * without being read may be a link, a FIFO, or another user's.
    */
-  #canRead(path: string, { source }: Node): boolean {
+  #canRead(path: string, { source }: OverlayNode): boolean {
     try {
       if (source !== path) this.below.open(path, 'read').close()
       return true
@@ -191,7 +191,7 @@ export class OverlayFileSystem implements FileSystem {
    * Returns how many bytes at the start, up to `length`, are the same in the wrapped file and in
    * the overlay.
    */
-  #samePrefix(path: string, node: Node, length: number): number {
+  #samePrefix(path: string, node: OverlayNode, length: number): number {
     const file = this.below.open(path, 'read')
     const overlay = new OverlayFile(this.below, path, node, false)
     try {
@@ -219,7 +219,7 @@ export class OverlayFileSystem implements FileSystem {
       const there = this.stat(absolute)
       if (there?.isFile === false) this.below.open(absolute, 'read').close() // which refuses it
       if (mode === 'read' || mode === 'read-write') throw systemError('open', path, 'ENOENT')
-      if (!this.#isFolder(dirname(absolute))) throw systemError('open', path, 'ENOENT')
+      if (!this.#isDirectory(dirname(absolute))) throw systemError('open', path, 'ENOENT')
       node = newNode({ isDirectory: false })
       this.#put(absolute, node)
     } else if (node.isDirectory) {
@@ -234,7 +234,7 @@ export class OverlayFileSystem implements FileSystem {
    * Returns the node of a path. The node of a regular file of the wrapped file system is created at
    * its first use.
    */
-  #node(path: string): Node | undefined {
+  #node(path: string): OverlayNode | undefined {
     if (this.#names.has(path)) return this.#names.get(path)
     const stat = this.below.stat(path)
     if (stat?.isFile !== true) return undefined
@@ -258,7 +258,7 @@ export class OverlayFileSystem implements FileSystem {
    * Whether a path is a directory, or a link to one. The wrapped file system follows a link if the
    * path ends in a slash.
    */
-  #isFolder(path: string): boolean {
+  #isDirectory(path: string): boolean {
     const stat = this.stat(path)
     return (
       (stat?.isSymbolicLink === true ? this.below.stat(`${path}/`) : stat)?.isDirectory === true
@@ -285,7 +285,7 @@ export class OverlayFileSystem implements FileSystem {
     const listed = this.#listings.get(absolute)
     if (listed !== undefined) return (listed.sorted ??= [...listed.names].sort()).slice()
     const names = new Set(isNew ? [] : this.below.list(absolute))
-    for (const name of this.#folders.get(absolute) ?? []) {
+    for (const name of this.#namesByDir.get(absolute) ?? []) {
       if (this.#names.get(join(absolute, name)) === undefined) names.delete(name)
       else names.add(name)
     }
@@ -295,7 +295,7 @@ export class OverlayFileSystem implements FileSystem {
 
   makeDirectory(dir: string): void {
     const absolute = resolve(dir)
-    if (this.#isFolder(absolute)) return
+    if (this.#isDirectory(absolute)) return
     const there = this.stat(absolute)
     if (there !== undefined) throw systemError('create directory', dir, 'EEXIST')
     this.makeDirectory(dirname(absolute))
@@ -303,16 +303,17 @@ export class OverlayFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    if (this.stat(from)?.isDirectory === true) return this.#renameFolder(from, to)
+    if (this.stat(from)?.isDirectory === true) return this.#renameDir(from, to)
     const node = this.#node(resolve(from))
     if (node === undefined) throw systemError(`rename to ${to}`, from, 'ENOENT')
     this.#put(resolve(from), undefined)
     this.#put(resolve(to), node)
   }
 
-  #renameFolder(from: string, to: string): void {
+  #renameDir(from: string, to: string): void {
     if (this.exists(to)) throw systemError(`rename to ${to}`, from, 'EEXIST')
-    if (!this.#isFolder(dirname(resolve(to)))) throw systemError(`rename to ${to}`, from, 'ENOENT')
+    if (!this.#isDirectory(dirname(resolve(to))))
+      throw systemError(`rename to ${to}`, from, 'ENOENT')
     this.#put(resolve(to), newNode({ isDirectory: true }))
     for (const name of this.list(from)) {
       const { isFile = false, isDirectory = false } = this.stat(join(from, name)) ?? {}
@@ -361,10 +362,10 @@ export class OverlayFileSystem implements FileSystem {
 }
 
 function newNode(
-  node: Partial<Pick<Node, 'source' | 'sourceBytes' | 'size' | 'mtimeMs'>> & {
+  node: Partial<Pick<OverlayNode, 'source' | 'sourceBytes' | 'size' | 'mtimeMs'>> & {
     readonly isDirectory: boolean
   },
-): Node {
+): OverlayNode {
   return {
     isDirectory: node.isDirectory,
     source: node.source,
@@ -377,7 +378,7 @@ function newNode(
 }
 
 /** Whether any of the `length` bytes from `position` on lies in a page that was written. */
-function hasPage(node: Node, position: number, length: number): boolean {
+function hasPage(node: OverlayNode, position: number, length: number): boolean {
   if (node.pages.size === 0) return false
   const last = Math.floor((position + length - 1) / PAGE_BYTES)
   for (let page = Math.floor(position / PAGE_BYTES); page <= last; page++) {
@@ -390,19 +391,19 @@ class OverlayFile implements OpenFile {
   readonly path: string
   readonly fd = -1
   readonly #below: FileSystem
-  readonly #node: Node
+  readonly #node: OverlayNode
   readonly #writable: boolean
   #source: ReturnType<FileContents['open']> | undefined
   #isOpen = true
 
-  constructor(below: FileSystem, path: string, node: Node, writable: boolean) {
+  constructor(below: FileSystem, path: string, node: OverlayNode, writable: boolean) {
     this.#below = below
     this.path = path
     this.#node = node
     this.#writable = writable
   }
 
-  #opened(action: string): Node {
+  #opened(action: string): OverlayNode {
     if (!this.#isOpen) {
       throw new StorageIoError(`cannot ${action} ${this.path}: the file is closed`, {
         file: this.path,
@@ -411,7 +412,7 @@ class OverlayFile implements OpenFile {
     return this.#node
   }
 
-  #changing(action: string): Node {
+  #changing(action: string): OverlayNode {
     const node = this.#opened(action)
     if (!this.#writable) throw systemError(action, this.path, 'EBADF')
     node.isModified = true
@@ -440,7 +441,7 @@ class OverlayFile implements OpenFile {
     return total
   }
 
-  dataRanges(range: ByteRange): readonly ByteRange[] {
+  dataRanges(range: FileExtent): readonly FileExtent[] {
     const { source, pages } = this.#opened('read')
     if (source === undefined || pages.size > 0) return [range]
     return closeAfter(

@@ -18,7 +18,7 @@ import {
   LOG_SUFFIX,
   logFileName,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   UNFINISHED_NAME,
   UNSHARED_DRAFT_END,
 } from './names.ts'
@@ -48,8 +48,8 @@ export interface Permissions {
 export function inheritPermissions(path: string, kind: 'file' | 'directory'): void {
   if (withoutInheritance.has(dirname(kind === 'file' ? dirname(path) : path))) return
   ifAllowed(() => {
-    const wanted = kind === 'file' ? ofFile(path) : ofDirectory(path)
-    if (wanted === undefined) leaveToFolderOwner(path)
+    const wanted = kind === 'file' ? permissionsForFile(path) : permissionsForDirectory(path)
+    if (wanted === undefined) leaveToDirOwner(path)
     else apply(path, wanted)
   })
 }
@@ -64,7 +64,7 @@ export function inheritPermissions(path: string, kind: 'file' | 'directory'): vo
 export function skipInheritance(holder: string): () => void {
   ifAllowed(() => {
     const isOwn = fs.statSync(holder).uid === process.getuid?.()
-    if (isOwn && fileIn(dirname(holder), holder) === undefined) withoutInheritance.add(holder)
+    if (isOwn && modelFileIn(dirname(holder), holder) === undefined) withoutInheritance.add(holder)
   })
   return () => withoutInheritance.delete(holder)
 }
@@ -73,7 +73,7 @@ export function skipInheritance(holder: string): () => void {
  * If this process runs as root, gives a new file or directory to the owner and group of the
  * directory that it is in. Does nothing for other users.
  */
-export function leaveToFolderOwner(path: string): void {
+export function leaveToDirOwner(path: string): void {
   if (process.getuid?.() !== 0) return
   const { uid, gid } = fs.statSync(dirname(path))
   if (uid !== 0) apply(path, { uid, gid })
@@ -98,16 +98,17 @@ export function setPermissions(
  */
 export function limitPermissions(path: string, { original }: { readonly original: string }): void {
   ifAllowed(() => {
-    const like = fs.statSync(original)
+    const model = fs.statSync(original)
     withFile(path, (fd) => {
       const own = fs.fstatSync(fd)
       // Only a directory is restricted for the directories above the original. It protects its
       // files, which keep their modes for a restore.
-      const allowed = like.mode & (own.isDirectory() ? passedBits(original, path, like.gid) : 0o777)
+      const allowed =
+        model.mode & (own.isDirectory() ? searchableBits(original, path, model.gid) : 0o777)
       const mode = own.mode & (allowed | 0o7700)
       // A backup that is not world-readable goes to the owner of the log, who must be able to
       // restore it.
-      const { uid, gid } = (allowed & 0o004) === 0 ? like : own
+      const { uid, gid } = (allowed & 0o004) === 0 ? model : own
       setPermissions(fd, { uid, gid, mode })
     })
   })
@@ -117,7 +118,7 @@ export function limitPermissions(path: string, { original }: { readonly original
  * A partition whose records are copied. It may be in an archive, in tiered storage or made of
  * standalone files.
  */
-export interface Origin {
+export interface SourcePartition {
   readonly fs: FileSystem
   readonly dir: string
 }
@@ -126,7 +127,7 @@ export interface Origin {
  * The users who can read all files of some source partitions. A copy of their records is made
  * unreadable for everybody else, and keeps its owner.
  */
-export class Readers {
+export class SourceReaders {
   /**
    * For each source file that is not world-readable, the group that can read it, or undefined if no
    * group can. The set is empty if everybody can read all files.
@@ -138,7 +139,7 @@ export class Readers {
    * @param place the path of the copy, in an existing directory. Directories above both the copy
    * and a source protect the two alike, and are ignored.
    */
-  constructor(origins: readonly Origin[], place: string) {
+  constructor(origins: readonly SourcePartition[], place: string) {
     this.#place = place
     for (const [dir, files] of Map.groupBy(new Set(origins.flatMap(originalsOf)), dirname)) {
       const passed = new Map<number, number>()
@@ -148,9 +149,9 @@ export class Readers {
           const { gid } = stats
           // The directories above the file that a link leads to keep users out as well.
           const linked = fs.lstatSync(file).isSymbolicLink()
-            ? passedBits(dirname(fs.realpathSync(file)), place, gid)
+            ? searchableBits(dirname(fs.realpathSync(file)), place, gid)
             : 0o777
-          passed.set(gid, passed.get(gid) ?? passedBits(dir, place, gid))
+          passed.set(gid, passed.get(gid) ?? searchableBits(dir, place, gid))
           const allowed = stats.mode & linked & (passed.get(gid) ?? 0)
           if (stats.isFile() && (allowed & 0o004) === 0)
             this.#groups.add((allowed & 0o040) === 0 ? undefined : gid)
@@ -165,9 +166,9 @@ export class Readers {
    */
   get fileMode(): number {
     if (this.#groups.size === 0) return 0o666
-    const folder = fs.statSync(dirname(this.#place))
-    const isInherited = process.platform !== 'linux' || (folder.mode & SET_GROUP_ID) !== 0
-    return this.#includes(isInherited ? folder.gid : process.getegid?.()) ? 0o660 : 0o600
+    const dirStats = fs.statSync(dirname(this.#place))
+    const isInherited = process.platform !== 'linux' || (dirStats.mode & SET_GROUP_ID) !== 0
+    return this.#includes(isInherited ? dirStats.gid : process.getegid?.()) ? 0o660 : 0o600
   }
 
   /**
@@ -209,7 +210,7 @@ export class Readers {
 /**
  * Returns the files on the disk that a user must be able to read to get the records of a partition.
  */
-function originalsOf({ fs: source, dir }: Origin): string[] {
+function originalsOf({ fs: source, dir }: SourcePartition): string[] {
   const { archive, isOverNetwork: isRemote, keyFiles: keys = [] } = originOf(source, dir)
   if (archive !== undefined) return [archive, ...keys]
   let names: readonly string[] = []
@@ -223,8 +224,8 @@ function originalsOf({ fs: source, dir }: Origin): string[] {
     .map((name) => {
       const path = join(dir, name)
       if (isRemote) return path
-      const { looseFile, remoteFile } = originOf(source, path)
-      const file = looseFile?.shown ?? remoteFile?.object ?? path
+      const { standaloneFile, remoteFile } = originOf(source, path)
+      const file = standaloneFile?.displayPath ?? remoteFile?.object ?? path
       return originOf(source, file).archive ?? file
     })
   return [...files, ...keys]
@@ -234,7 +235,7 @@ function originalsOf({ fs: source, dir }: Origin): string[] {
  * Returns a mask without the group's or the other users' bits if they cannot search `original` or a
  * directory above it. Directories that are above `copy` too are ignored.
  */
-function passedBits(original: string, copy: string, gid: number): number {
+function searchableBits(original: string, copy: string, gid: number): number {
   const place = join(fs.realpathSync(dirname(copy)), basename(copy))
   let bits = 0o777
   for (
@@ -255,19 +256,20 @@ function withoutGroupRights(mode: number): number {
   return mode & (~0o070 | ((mode & 0o007) << 3))
 }
 
-function ofFile(path: string): Permissions | undefined {
+function permissionsForFile(path: string): Permissions | undefined {
   const dir = dirname(path)
   const suffix = [REPLACING, UNSHARED_DRAFT_END].find((each) => each.test(path))
   const replaced = suffix && fileAt(path.replace(suffix, ''))
   // The file takes after the one that it replaces, its segment, a neighbour, or a file one
   // directory up. That directory is the log directory of a new partition, or the partition of a
   // backup.
-  const like = replaced ?? logOf(path) ?? fileIn(dir, path) ?? fileIn(parentOf(dir), path)
-  if (like === undefined) return undefined
-  const folder = fs.statSync(dir)
+  const model =
+    replaced ?? logOf(path) ?? modelFileIn(dir, path) ?? modelFileIn(parentOf(dir), path)
+  if (model === undefined) return undefined
+  const dirStats = fs.statSync(dir)
   // A file of root in another user's directory was left there by mistake.
-  const { uid, gid } = like.uid === 0 && folder.uid !== 0 ? folder : like
-  return { uid, gid, mode: (like.mode & 0o777) | 0o600 }
+  const { uid, gid } = model.uid === 0 && dirStats.uid !== 0 ? dirStats : model
+  return { uid, gid, mode: (model.mode & 0o777) | 0o600 }
 }
 
 /**
@@ -278,7 +280,7 @@ function logOf(path: string): fs.Stats | undefined {
   const dir = dirname(path)
   const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
   if (kind === 'log' || baseOffset === undefined) return undefined
-  return parsePartitionFolder(basename(dir)) && fileAt(join(dir, logFileName(baseOffset)))
+  return parsePartitionDir(basename(dir)) && fileAt(join(dir, logFileName(baseOffset)))
 }
 
 /**
@@ -290,9 +292,9 @@ function parentOf(path: string): string {
   return basename(dir) === UNFINISHED_NAME ? dirname(dir) : dir
 }
 
-function ofDirectory(path: string): Permissions | undefined {
+function permissionsForDirectory(path: string): Permissions | undefined {
   const dir = parentOf(path)
-  if (fileIn(dir, path) === undefined) return undefined
+  if (modelFileIn(dir, path) === undefined) return undefined
   const { uid, gid, mode } = fs.statSync(dir)
   return { uid, gid, mode: (mode & 0o2777) | 0o700 }
 }
@@ -301,12 +303,12 @@ function ofDirectory(path: string): Permissions | undefined {
  * Returns the status of a file that a new one can take after: a checkpoint in a log directory, or a
  * segment in a partition. Returns undefined in any other directory.
  */
-function fileIn(dir: string, except: string): fs.Stats | undefined {
+function modelFileIn(dir: string, except: string): fs.Stats | undefined {
   for (const name of FILES_OF_A_LOG_DIRECTORY) {
     const found = join(dir, name) === except ? undefined : fileAt(join(dir, name))
     if (found !== undefined) return found
   }
-  const isNamed = parsePartitionFolder(basename(dir)) !== undefined
+  const isNamed = parsePartitionDir(basename(dir)) !== undefined
   if (!isNamed && fileAt(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)) === undefined) return undefined
   // The directory is read entry by entry, because a partition may have thousands of files, and one
   // of the first few is a segment.

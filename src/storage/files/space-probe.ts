@@ -15,7 +15,7 @@ const PROBE_NAME = '.space.tmp'
 const PROBE_BYTES = 256 * 1024
 
 /** Whether a probe file can be written in the directory. */
-export function takesData(fs: FileSystem, dir: string): boolean {
+export function canWriteData(fs: FileSystem, dir: string): boolean {
   return failureOfProbe(fs, dir) === undefined
 }
 

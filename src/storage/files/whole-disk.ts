@@ -5,7 +5,7 @@ import { getSystemErrorName } from 'node:util'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { type DiskType, diskTypeOf } from './disk-type.ts'
 import type { OpenDisk } from './file-system.ts'
-import { attempt, syncError } from './io-errors.ts'
+import { withStorageIoError, syncError } from './io-errors.ts'
 
 /** The first version of Linux in which syncfs reports failed writes. */
 const REPORTS_FAILURES_SINCE = [5, 8] as const
@@ -21,12 +21,12 @@ const TRUSTED_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'tmpfs']
 export function openDisk(path: string): OpenDisk | undefined {
   const calls = linuxCalls()
   if (calls === undefined || !isKernelSince(REPORTS_FAILURES_SINCE)) return undefined
-  const type = attempt('examine the disk of', path, () => diskTypeOf(path))
+  const type = withStorageIoError('examine the disk of', path, () => diskTypeOf(path))
   if (!TRUSTED_TYPES.includes(type)) return undefined
   const device = deviceOf(path)
-  const fd = attempt('open', path, () => fs.openSync(path, fs.constants.O_RDONLY))
+  const fd = withStorageIoError('open', path, () => fs.openSync(path, fs.constants.O_RDONLY))
   return {
-    holds: (other) => deviceOf(other) === device,
+    contains: (other) => deviceOf(other) === device,
     sync: () => {
       try {
         const result = calls.syncfs(fd)
@@ -49,7 +49,7 @@ export function openDisk(path: string): OpenDisk | undefined {
 
 function deviceOf(path: string): bigint | undefined {
   const options = { bigint: true, throwIfNoEntry: false } as const
-  return attempt('examine', path, () => fs.statSync(path, options))?.dev
+  return withStorageIoError('examine', path, () => fs.statSync(path, options))?.dev
 }
 
 function isKernelSince([major, minor]: readonly [number, number]): boolean {

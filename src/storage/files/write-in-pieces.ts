@@ -27,8 +27,8 @@ export function writeInPieces(
   const stop = (): WriteOutcome => {
     isStopped = true
     const outcome = job.stop()
-    const holdsForAll = outcome === 'written' ? isLast() : start === 0
-    return holdsForAll ? outcome : 'failed'
+    const appliesToAllPieces = outcome === 'written' ? isLast() : start === 0
+    return appliesToAllPieces ? outcome : 'failed'
   }
   return { done: writeRest(), stop }
 }

@@ -34,7 +34,7 @@ export interface WriterRing {
    * A flag that is 1 while a message from the thread is on its way. The thread sends no other
    * meanwhile, because one message makes the event loop collect all finished writes.
    */
-  readonly isTold: Int32Array
+  readonly isNotified: Int32Array
 }
 
 export function writerRing(slotCount: number, byteCount: number): WriterRing {
@@ -42,6 +42,6 @@ export function writerRing(slotCount: number, byteCount: number): WriterRing {
   return {
     slots: ints(slotCount * SLOT_FIELDS).fill(SKIPPED),
     bytes: new Uint8Array(new SharedArrayBuffer(byteCount)),
-    isTold: ints(1),
+    isNotified: ints(1),
   }
 }

@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads'
 import { performance, setImmediate, setTimeout } from '../../base/platform/timers.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { writeInPieces } from './write-in-pieces.ts'
-import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'
+import type { PinnedDescriptor, WriteJob, WriteOutcome, BackgroundWriter } from './writer.ts'
 import * as ring from './writer-ring.ts'
 
 /**
@@ -41,19 +41,19 @@ class Job implements WriteJob {
   readonly done: Promise<void>
   readonly bytes: Uint8Array
   readonly position: number
-  readonly hold: () => HeldDescriptor
+  readonly pin: () => PinnedDescriptor
   /** The job's slot in the ring, once it has one. */
   slot: Int32Array | undefined
-  held: HeldDescriptor | undefined
+  pinned: PinnedDescriptor | undefined
   /** The time at which the job got its slot. */
   begunMs = 0
   #outcome: WriteOutcome | undefined
   #resolve: (() => void) | undefined
 
-  constructor(bytes: Uint8Array, position: number, hold: () => HeldDescriptor) {
+  constructor(bytes: Uint8Array, position: number, pin: () => PinnedDescriptor) {
     this.bytes = bytes
     this.position = position
-    this.hold = hold
+    this.pin = pin
     this.done = new Promise((resolve) => (this.#resolve = resolve))
   }
 
@@ -77,7 +77,7 @@ class Job implements WriteJob {
       if (state === ring.WRITTEN) this.#outcome = 'written'
       if (state === ring.FAILED) this.#outcome = 'failed'
     }
-    this.held?.release()
+    this.pinned?.release()
     this.#resolve?.()
     return this.#outcome
   }
@@ -92,7 +92,7 @@ class Job implements WriteJob {
  * makes them wait. If it never did, other clients would wait more than twice as long (`npm run
  * attack -- --only full-speed`).
  */
-export class WriterThread implements Writer {
+export class WriterThread implements BackgroundWriter {
   readonly #slotCount: number
   #running: { readonly worker: Worker; readonly memory: ring.WriterRing } | undefined
   #isReady = false
@@ -126,7 +126,7 @@ export class WriterThread implements Writer {
     this.#slotCount = slotCount
   }
 
-  takes(length: number): boolean {
+  shouldTake(length: number): boolean {
     if (length < LEAST_BYTES) return false
     const now = performance.now()
     const isCrowded = this.#isBusy(now, length) && this.#isCrowded(length)
@@ -189,13 +189,11 @@ export class WriterThread implements Writer {
     this.#takesAllUntilMs = Math.max(this.#takesAllUntilMs, performance.now() + ms)
   }
 
-  write(bytes: Uint8Array, position: number, hold: () => HeldDescriptor): WriteJob {
+  write(bytes: Uint8Array, position: number, pin: () => PinnedDescriptor): WriteJob {
     if (bytes.length > PIECE_BYTES) {
-      return writeInPieces(bytes, PIECE_BYTES, (piece, at) =>
-        this.write(piece, position + at, hold),
-      )
+      return writeInPieces(bytes, PIECE_BYTES, (piece, at) => this.write(piece, position + at, pin))
     }
-    const job = new Job(bytes, position, hold)
+    const job = new Job(bytes, position, pin)
     this.#waiting.add(job)
     this.#fill()
     return job
@@ -227,7 +225,7 @@ export class WriterThread implements Writer {
     worker.on('message', () => {
       if (this.#running?.worker !== worker) return
       this.#isReady = true
-      Atomics.store(memory.isTold, 0, 0)
+      Atomics.store(memory.isNotified, 0, 0)
       this.#collect()
     })
     worker.on('error', () => undefined).unref()
@@ -306,11 +304,11 @@ export class WriterThread implements Writer {
 
   #begin(job: Job, start: number): void {
     try {
-      if (this.#isReady) job.held = job.hold()
+      if (this.#isReady) job.pinned = job.pin()
     } catch {
       // The caller then makes the write itself, and gets the same failure.
     }
-    if (this.#running === undefined || job.held === undefined) {
+    if (this.#running === undefined || job.pinned === undefined) {
       job.stop()
       return
     }
@@ -321,7 +319,7 @@ export class WriterThread implements Writer {
     Buffer.from(memory.bytes.buffer, start, job.bytes.length).fill(job.bytes)
     job.begunMs = performance.now()
     slot[ring.TOOK_MS] = 0
-    slot[ring.FD] = job.held.fd
+    slot[ring.FD] = job.pinned.fd
     slot[ring.POSITION] = job.position
     slot[ring.START] = start
     slot[ring.LENGTH] = job.bytes.length

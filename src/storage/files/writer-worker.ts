@@ -6,7 +6,7 @@ import * as ring from './writer-ring.ts'
 // The entry of the thread of `WriterThread` (storage/files/writer-thread.ts). It waits for each
 // slot of the shared ring in turn, makes the slot's write unless that was cancelled, and notifies
 // the event loop. It never returns to its own event loop.
-const { slots, bytes, isTold } = workerData as ring.WriterRing
+const { slots, bytes, isNotified } = workerData as ring.WriterRing
 parentPort?.postMessage('ready')
 for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
   const state = slot + ring.STATE
@@ -14,7 +14,7 @@ for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
   const isWanted = Atomics.compareExchange(slots, state, ring.WAITING, ring.BEGUN) === ring.WAITING
   Atomics.store(slots, state, isWanted ? write(slot) : ring.SKIPPED)
   Atomics.notify(slots, state)
-  if (Atomics.exchange(isTold, 0, 1) === 0) parentPort?.postMessage('ended')
+  if (Atomics.exchange(isNotified, 0, 1) === 0) parentPort?.postMessage('ended')
 }
 
 /**

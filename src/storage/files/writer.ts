@@ -2,11 +2,11 @@
  * Makes writes in another thread on behalf of the event loop, which would otherwise block whenever
  * the disk is behind. storage/files/writer-thread.ts is the real implementation.
  */
-export interface Writer {
+export interface BackgroundWriter {
   /**
    * Whether a write of this many bytes, which is about to be made, should be handed to the writer.
    */
-  takes(length: number): boolean
+  shouldTake(length: number): boolean
   /** Reports that the event loop has made a write itself, which took `ms` milliseconds. */
   noteWrite(ms: number): void
   /**
@@ -21,7 +21,7 @@ export interface Writer {
    * @param pin is called for the descriptor when the write has its turn. If it throws, nothing is
    * written.
    */
-  write(bytes: Uint8Array, position: number, hold: () => HeldDescriptor): WriteJob
+  write(bytes: Uint8Array, position: number, pin: () => PinnedDescriptor): WriteJob
   /**
    * A promise for backpressure, which resolves when the writes that were queued at its first use
    * are handed to the thread. It never rejects, and is undefined if no write is queued.
@@ -46,7 +46,7 @@ export interface WriteJob {
 export type WriteOutcome = 'written' | 'failed' | 'not begun'
 
 /** A descriptor that stays open until it is released. */
-export interface HeldDescriptor {
+export interface PinnedDescriptor {
   readonly fd: number
   readonly release: () => void
 }

@@ -4,7 +4,7 @@
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
-import type { ByteRange } from '../../base/platform/file-holes.ts'
+import type { FileExtent } from '../../base/platform/file-holes.ts'
 import type { FileSystem, OpenFile } from './file-system.ts'
 
 const FIRST_WINDOW_BYTES = 4096
@@ -37,7 +37,7 @@ export function isZero(file: OpenFile, from: number, end: number): boolean {
  *
  * Only Linux reports holes. On other systems, and in a copy without holes, all the zeros are read.
  */
-function dataRanges(file: OpenFile, end: number): readonly ByteRange[] {
+function dataRanges(file: OpenFile, end: number): readonly FileExtent[] {
   const whole = [0, end] as const
   const ranges = end > FIRST_WINDOW_BYTES ? file.dataRanges?.(whole) : undefined
   if (ranges === undefined) return [whole]
@@ -45,7 +45,7 @@ function dataRanges(file: OpenFile, end: number): readonly ByteRange[] {
   return isZero(file, holeStart, Math.min(holeStart + FIRST_WINDOW_BYTES, end)) ? ranges : [whole]
 }
 
-function isZeroRange(file: OpenFile, [from, end]: ByteRange): boolean {
+function isZeroRange(file: OpenFile, [from, end]: FileExtent): boolean {
   const window = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, Math.max(0, end - from)))
   for (let at = from; at < end;) {
     const length = file.read(window, 0, Math.min(window.length, end - at), at)
@@ -92,7 +92,7 @@ function lastNonZero(bytes: Buffer): number {
  * @param position the present size of the target
  */
 export function copyWithHoles(
-  source: { readonly file: OpenFile; readonly range: ByteRange; readonly isIndex: boolean },
+  source: { readonly file: OpenFile; readonly range: FileExtent; readonly isIndex: boolean },
   target: OpenFile,
   position: number,
 ): void {

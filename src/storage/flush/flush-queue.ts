@@ -6,12 +6,12 @@ import { setImmediate } from '../../base/platform/timers.ts'
  * The most jobs that run at once. Node has four threads for file operations, and password checks
  * need one of them.
  */
-const JOBS_AT_ONCE = 3
+const MAX_CONCURRENT_JOBS = 3
 /**
  * The topics that every client depends on, and that therefore get priority. The empty name stands
  * for the log directory itself.
  */
-const SHARED = ['', '__consumer_offsets', '__transaction_state']
+const PRIORITY_TOPICS = ['', '__consumer_offsets', '__transaction_state']
 
 /**
  * Queues the syncs of one log directory, which wait for the disk in other threads. Only a few run
@@ -19,16 +19,16 @@ const SHARED = ['', '__consumer_offsets', '__transaction_state']
  * of one topic do not delay another, and the {@link PRIORITY_TOPICS} get every second turn.
  */
 export class FlushQueue {
-  readonly #shared = new FairQueue<string, () => void>()
+  readonly #priority = new FairQueue<string, () => void>()
   readonly #others = new FairQueue<string, () => void>()
-  #wasShared = false
+  #wasPriorityTurn = false
   #runningCount = 0
 
   /** Runs `job` when its turn has come. A job must not wait for another job of this queue. */
   async run(topic: string, job: () => Promise<void>): Promise<void> {
-    if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
+    if (this.#runningCount < MAX_CONCURRENT_JOBS) this.#runningCount++
     else {
-      const waiting = SHARED.includes(topic) ? this.#shared : this.#others
+      const waiting = PRIORITY_TOPICS.includes(topic) ? this.#priority : this.#others
       await new Promise<void>((start) => waiting.push(topic, start))
     }
     try {
@@ -41,8 +41,9 @@ export class FlushQueue {
   }
 
   #startNext(): void {
-    this.#wasShared = this.#others.isEmpty || (!this.#shared.isEmpty && !this.#wasShared)
-    const start = (this.#wasShared ? this.#shared : this.#others).shift()
+    this.#wasPriorityTurn =
+      this.#others.isEmpty || (!this.#priority.isEmpty && !this.#wasPriorityTurn)
+    const start = (this.#wasPriorityTurn ? this.#priority : this.#others).shift()
     if (start === undefined) this.#runningCount--
     else start()
   }

@@ -4,9 +4,9 @@ import { encodePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import {
   replaceFile,
-  replaceFileAside,
-  syncAside,
-  syncFolderAside,
+  replaceFileInBackground,
+  syncInBackground,
+  syncDirInBackground,
 } from '../files/file-operations.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
@@ -21,7 +21,7 @@ import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 const SYNCS_BEFORE_ROLL = 3
 
 /** A log's entry in the recovery point checkpoint of its log directory. */
-export interface RootCheckpoint {
+export interface RecoveryPointCheckpoint {
   /** Called when a producer snapshot is durable and the recovery point has reached its segment. */
   onSnapshot(producerCount: number): void
   /**
@@ -38,7 +38,7 @@ export interface RootCheckpoint {
    * Does the work of {@link lower} in the background. It never rejects, because a later call of
    * {@link lower} runs into the same failure and reports it.
    */
-  lowerAside(): Promise<void>
+  lowerInBackground(): Promise<void>
 }
 
 /**
@@ -50,7 +50,7 @@ export interface BackgroundSyncOptions {
   readonly run: (job: () => Promise<void>) => Promise<void>
   /** Called with the error when a failed job has made the log unusable. */
   readonly onFailure: (error: unknown) => void
-  readonly checkpoint?: RootCheckpoint
+  readonly checkpoint?: RecoveryPointCheckpoint
   /**
    * The topic id of a new log. It is written to `partition.metadata`, which is durable before the
    * first record is written.
@@ -59,7 +59,7 @@ export interface BackgroundSyncOptions {
 }
 
 /** The parts of a log that its flusher uses. */
-interface Owner {
+interface FlushedLog {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
   readonly producerState: { readonly size: number }
@@ -79,32 +79,35 @@ interface Owner {
  * meanwhile.
  */
 export class LogFlusher {
-  readonly #log: Owner
+  readonly #log: FlushedLog
   readonly #options: BackgroundSyncOptions
   readonly #jobs = new SerialQueue()
   /**
    * The new segments for which the directory entry, the producer snapshot or the indexes of the
    * preceding segments may not be durable yet.
    */
-  #added: readonly { readonly baseOffset: bigint; readonly snapshot: string | undefined }[] = []
+  #unsyncedSegments: readonly {
+    readonly baseOffset: bigint
+    readonly snapshot: string | undefined
+  }[] = []
   /**
    * A flush that is queued but has not begun. All callers of {@link flush} share it until it
    * begins.
    */
   #nextFlush: Promise<void> | undefined
   /** Whether a write of `leader-epoch-checkpoint` is queued and has not begun. */
-  #isWritingEpochsNext = false
+  #isEpochWriteQueued = false
   /** The content of a new log's `partition.metadata`. It is undefined once that file is durable. */
   #metadata: Buffer | undefined
 
-  constructor(log: Owner, options: BackgroundSyncOptions) {
+  constructor(log: FlushedLog, options: BackgroundSyncOptions) {
     this.#log = log
     this.#options = options
     const { newTopicId: topicId } = options
     if (topicId === undefined) return
     const bytes = encodePartitionMetadata(log.local.context.dir, { version: 0, topicId })
     this.#metadata = bytes
-    this.#begin(async () => {
+    this.#runDetached(async () => {
       const isWanted = (): boolean => this.#metadata !== undefined
       if (isWanted()) await this.#replace(PARTITION_METADATA_NAME, bytes, isWanted)
       this.#metadata = undefined
@@ -135,13 +138,13 @@ export class LogFlusher {
     return this.#jobs.drained
   }
 
-  get checkpoint(): RootCheckpoint | undefined {
+  get checkpoint(): RecoveryPointCheckpoint | undefined {
     return this.#options.checkpoint
   }
 
   /** Whether {@link settle} has nothing to do. */
   get isSettled(): boolean {
-    return this.#added.length === 0
+    return this.#unsyncedSegments.length === 0
   }
 
   /**
@@ -171,8 +174,8 @@ export class LogFlusher {
    * @param snapshot the path of the producer snapshot that was written for the new segment, if any
    */
   segmentAdded(baseOffset: bigint, snapshot?: string): void {
-    this.#added = [...this.#added, { baseOffset, snapshot }]
-    this.#begin(async () => {
+    this.#unsyncedSegments = [...this.#unsyncedSegments, { baseOffset, snapshot }]
+    this.#runDetached(async () => {
       await this.#flushUpTo(this.#log.local.activeSegment.baseOffset)
       if (snapshot !== undefined) this.checkpoint?.onSnapshot(this.#log.producerState.size)
     })
@@ -184,12 +187,12 @@ export class LogFlusher {
    * @param upTo if all unsynced segments begin above this offset, nothing is done
    */
   settle(upTo?: bigint): void {
-    if (!this.#added.some(({ baseOffset }) => baseOffset <= (upTo ?? baseOffset))) return
+    if (!this.#unsyncedSegments.some(({ baseOffset }) => baseOffset <= (upTo ?? baseOffset))) return
     const { local } = this.#log
     for (const file of this.#openSnapshots()) file.sync()
     local.context.fs.syncDirectory(local.context.dir)
     local.flushUpTo(local.activeSegment.baseOffset)
-    this.#added = []
+    this.#unsyncedSegments = []
   }
 
   /**
@@ -207,7 +210,7 @@ export class LogFlusher {
   flush(): Promise<void> {
     return (this.#nextFlush ??= this.#run(async () => {
       const parent = this.unsyncedParent
-      if (parent !== undefined) await syncFolderAside(this.#log.local.context.fs, parent)
+      if (parent !== undefined) await syncDirInBackground(this.#log.local.context.fs, parent)
       this.#nextFlush = undefined
       return this.#flushUpTo(this.#log.local.logEnd.offset)
     }))
@@ -216,15 +219,15 @@ export class LogFlusher {
   async #flushUpTo(offset: bigint): Promise<void> {
     const { local } = this.#log
     const { activeSegment, recoveryPoint, truncationCount, context } = local
-    const added = this.#added
+    const added = this.#unsyncedSegments
     const segments = local.segments.range(recoveryPoint, offset)
     await this.#sync(this.#openSnapshots())
     for (const segment of segments) await this.#syncSegment(segment)
     if (added.length > 0 || segments.some(({ baseOffset }) => baseOffset >= recoveryPoint)) {
-      await syncFolderAside(context.fs, context.dir)
+      await syncDirInBackground(context.fs, context.dir)
     }
     this.#log.ensureOpen()
-    this.#added = this.#added.filter((each) => !added.includes(each))
+    this.#unsyncedSegments = this.#unsyncedSegments.filter((each) => !added.includes(each))
     // After a truncation, these offsets may belong to other records, which have not been synced.
     if (local.truncationCount !== truncationCount) return
     if (local.activeSegment !== activeSegment && offset > activeSegment.baseOffset) {
@@ -241,7 +244,7 @@ export class LogFlusher {
    */
   *#openSnapshots(): Generator<OpenFile, void, void> {
     const { fs } = this.#log.local.context
-    for (const { snapshot } of this.#added) {
+    for (const { snapshot } of this.#unsyncedSegments) {
       if (snapshot === undefined || !fs.exists(snapshot)) continue
       const file = fs.open(snapshot, 'read-write')
       try {
@@ -259,7 +262,7 @@ export class LogFlusher {
   /** Syncs files in the background, and skips those whose segment was deleted meanwhile. */
   async #sync(files: Iterable<OpenFile>): Promise<void> {
     for (const file of files) {
-      if (file.isClosed !== true) await syncAside(file)
+      if (file.isClosed !== true) await syncInBackground(file)
       this.#log.ensureOpen()
     }
   }
@@ -273,7 +276,7 @@ export class LogFlusher {
       const { local, leaderEpochs } = this.#log
       const startOffset = local.logEnd.offset
       const isWanted = (): boolean => local.logEnd.offset === startOffset
-      return leaderEpochs.saveAside(this.#replaceEpochs, { epoch, startOffset, isWanted })
+      return leaderEpochs.saveInBackground(this.#replaceEpochs, { epoch, startOffset, isWanted })
     }, isOutOfSpace)
   }
 
@@ -283,11 +286,11 @@ export class LogFlusher {
    */
   writeEpochs(): void {
     const { leaderEpochs } = this.#log
-    if (this.#isWritingEpochsNext || !leaderEpochs.isFileBehind) return
-    this.#isWritingEpochsNext = true
-    this.#begin(async () => {
-      this.#isWritingEpochsNext = false
-      if (leaderEpochs.isFileBehind) await leaderEpochs.saveAside(this.#replaceEpochs)
+    if (this.#isEpochWriteQueued || !leaderEpochs.isFileBehind) return
+    this.#isEpochWriteQueued = true
+    this.#runDetached(async () => {
+      this.#isEpochWriteQueued = false
+      if (leaderEpochs.isFileBehind) await leaderEpochs.saveInBackground(this.#replaceEpochs)
     }, isOutOfSpace)
   }
 
@@ -296,14 +299,19 @@ export class LogFlusher {
 
   #replace(name: string, bytes: Buffer, isWanted: () => boolean): Promise<boolean> {
     const { fs, dir } = this.#log.local.context
-    return replaceFileAside(fs, join(dir, name), [bytes], () => this.#log.isOpen && isWanted())
+    return replaceFileInBackground(
+      fs,
+      join(dir, name),
+      [bytes],
+      () => this.#log.isOpen && isWanted(),
+    )
   }
 
   /**
    * Queues a job that no caller waits for. A failure that makes the log unusable is reported
    * through `onFailure`.
    */
-  #begin(job: () => Promise<void>, isHarmless?: (error: unknown) => boolean): void {
+  #runDetached(job: () => Promise<void>, isHarmless?: (error: unknown) => boolean): void {
     this.#run(job, isHarmless).catch(() => undefined)
   }
 

@@ -3,13 +3,7 @@
  * guarantees that this changes nothing (`LogManager.openBeforeLock`).
  */
 import { basename } from 'node:path'
-import type {
-  FileStat,
-  FileSystem,
-  FolderEntries,
-  OpenFile,
-  OpenMode,
-} from '../files/file-system.ts'
+import type { FileStat, FileSystem, DirEntries, OpenFile, OpenMode } from '../files/file-system.ts'
 import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
@@ -25,7 +19,7 @@ export class ChangeRefused extends Error {
 }
 
 const ABSENT = 'absent'
-const FOLDER = 'folder'
+const DIR = 'folder'
 
 /**
  * Wraps a file system while its log directory is not locked yet. Reads are passed on, and every
@@ -40,7 +34,7 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
   /** The names in each directory when it was first listed, joined into one string. */
   readonly #listed = new Map<string, string>()
   /** The entries of each directory when they were first requested with their kinds. */
-  readonly #entries = new Map<string, FolderEntries>()
+  readonly #entries = new Map<string, DirEntries>()
   #isBeforeLock = true
   #hasRefused = false
 
@@ -70,17 +64,18 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
    */
   firstChange(): string | undefined {
     for (const [path, before] of this.#seen) {
-      const now = shown(this.below.stat(path))
+      const now = fingerprintOf(this.below.stat(path))
       // An empty directory that was absent is no change: a new log directory was created to hold
       // the lock.
-      const isNewFolder = before === ABSENT && now === FOLDER && this.#namesIn(path) === ''
-      if (now !== before && !isNewFolder) return path
+      const isNewDir = before === ABSENT && now === DIR && this.#namesIn(path) === ''
+      if (now !== before && !isNewDir) return path
     }
     for (const [dir, names] of this.#listed) {
       if (this.#namesIn(dir) !== names) return dir
     }
     for (const [dir, entries] of this.#entries) {
-      if (shownEntries(entriesOf(this.below, dir)) !== shownEntries(entries)) return dir
+      if (fingerprintOfEntries(entriesOf(this.below, dir)) !== fingerprintOfEntries(entries))
+        return dir
     }
     return undefined
   }
@@ -103,7 +98,7 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
   override stat(path: string): FileStat | undefined {
     const stat = this.below.stat(path)
     if (this.#isBeforeLock && !this.#seen.has(path) && !isLock(basename(path))) {
-      this.#seen.set(path, shown(stat))
+      this.#seen.set(path, fingerprintOf(stat))
     }
     return stat
   }
@@ -114,7 +109,7 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
     return names
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     const entries = this.below.entries?.(dir)
     if (entries !== undefined && this.#isBeforeLock && !this.#entries.has(dir)) {
       this.#entries.set(dir, entries)
@@ -123,13 +118,13 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
   }
 
   override readFile(path: string, maxBytes: number): Buffer {
-    this.#look(path)
+    this.#recordStatus(path)
     return this.below.readFile(path, maxBytes)
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
     if (!this.#isBeforeLock) return this.below.open(path, mode)
-    this.#look(path)
+    this.#recordStatus(path)
     if (mode === 'create-new' || (mode === 'create' && !this.below.exists(path))) {
       this.ensureAllowed(path)
     }
@@ -137,7 +132,7 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
     return mode === 'read' ? file : new BeforeLockFile(file, this)
   }
 
-  #look(path: string): void {
+  #recordStatus(path: string): void {
     if (this.#isBeforeLock && !this.#seen.has(path)) this.stat(path)
   }
 
@@ -190,8 +185,8 @@ class BeforeLockFile extends ForwardingFile {
     this.#system = system
   }
 
-  hold(): () => void {
-    return this.file.hold?.() ?? (() => undefined)
+  pin(): () => void {
+    return this.file.pin?.() ?? (() => undefined)
   }
 
   get syncAhead(): OpenFile['syncAhead'] {
@@ -224,12 +219,12 @@ class BeforeLockFile extends ForwardingFile {
 }
 
 /** Returns a string that differs whenever the file has changed. */
-function shown(stat: FileStat | undefined): string {
+function fingerprintOf(stat: FileStat | undefined): string {
   if (stat === undefined) return ABSENT
-  return stat.isDirectory ? FOLDER : `${stat.size} ${stat.mtimeMs} ${stat.inode}`
+  return stat.isDirectory ? DIR : `${stat.size} ${stat.mtimeMs} ${stat.inode}`
 }
 
-function shownEntries(entries: FolderEntries): string {
+function fingerprintOfEntries(entries: DirEntries): string {
   return withoutLocks(Array.from(entries, ([name, kind]) => `${name} ${kind}`))
 }
 

@@ -11,13 +11,13 @@ import { PartitionLockedError } from '../../base/errors.ts'
 import { BrokerMayRunError } from '../../base/lock-errors.ts'
 import { readProc } from '../../base/platform/system.ts'
 import { dryRunOf } from './dry-run-locks.ts'
-import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
+import { CLEAN_SHUTDOWN_NAME, LOG_DIR_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isInUse, openLocked } from './exclusive-open.ts'
 import { isOwnerAlive, isProcessRunning, isSameProcess } from './lock-owner.ts'
-import { type HeldFile, readLockOwner } from './partition-lock.ts'
+import { type LockedFile, readLockOwner } from './partition-lock.ts'
 import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
-import { againIfRemoved } from './racing.ts'
+import { retryIfRemoved } from './racing.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 /** The system calls with which OS locks are examined and taken. Tests substitute their own. */
@@ -47,36 +47,36 @@ const SYSTEM: LockProbe = {
  *   unknown   the file is there, and either this system does not list its locks, or no clean marker
  *             shows that the broker stopped
  */
-export type RootLockState = 'free' | 'held' | 'unknown'
+export type LogDirLockState = 'free' | 'held' | 'unknown'
 
 /** Examines a log directory's `.lock`, and changes nothing. */
-export function rootLockState(
+export function logDirLockState(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   probe: LockProbe = SYSTEM,
-): RootLockState {
-  const path = join(root, ROOT_LOCK_NAME)
+): LogDirLockState {
+  const path = join(logDir, LOG_DIR_LOCK_NAME)
   // A running broker always has the file. A file that names a live kafkats without an OS lock also
   // counts as free here, because it is checked when the lock is taken.
   if (!fs.exists(path)) return 'free'
   const isLocked = isLockedBy(probe, path)
   if (isLocked === true) return 'held'
   if (namesLivingWriter(fs, path)) return 'free'
-  return isLocked === false && fs.exists(join(root, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
+  return isLocked === false && fs.exists(join(logDir, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
 }
 
 /**
  * Whether a crash has left a `.lock` that the system shows as free. A repair then needs
  * `brokerIsStopped`.
  */
-export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): boolean {
-  const path = join(root, ROOT_LOCK_NAME)
-  return rootLockState(fs, root, probe) === 'unknown' && isLockedBy(probe, path) === false
+export function hasStaleLock(fs: FileSystem, logDir: string, probe: LockProbe = SYSTEM): boolean {
+  const path = join(logDir, LOG_DIR_LOCK_NAME)
+  return logDirLockState(fs, logDir, probe) === 'unknown' && isLockedBy(probe, path) === false
 }
 
 /** Whether the system cannot tell a running broker from one that has left its `.lock`. */
-export function mayBrokerRun(fs: FileSystem, root: string): boolean {
-  return rootLockState(fs, root) === 'unknown' && !hasStaleLock(fs, root)
+export function mayBrokerRun(fs: FileSystem, logDir: string): boolean {
+  return logDirLockState(fs, logDir) === 'unknown' && !hasStaleLock(fs, logDir)
 }
 
 /**
@@ -93,34 +93,34 @@ export function mayBrokerRun(fs: FileSystem, root: string): boolean {
  */
 export function ensureNoBroker(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   options: { readonly brokerIsStopped?: boolean; readonly probe?: LockProbe } = {},
 ): void {
   const dryRun = dryRunOf(fs)
-  if (dryRun === undefined) againIfRemoved(() => refuseBroker(fs, root, options))
-  else dryRun.noteLock(root, options.brokerIsStopped === true)
+  if (dryRun === undefined) retryIfRemoved(() => refuseBroker(fs, logDir, options))
+  else dryRun.noteLock(logDir, options.brokerIsStopped === true)
 }
 
 function refuseBroker(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   options: NonNullable<Parameters<typeof ensureNoBroker>[2]>,
 ): void {
-  const file = join(root, ROOT_LOCK_NAME)
-  switch (rootLockState(fs, root, options.probe)) {
+  const file = join(logDir, LOG_DIR_LOCK_NAME)
+  switch (logDirLockState(fs, logDir, options.probe)) {
     case 'free':
       return
     case 'held':
-      throw heldError(fs, root)
+      throw heldError(fs, logDir)
     case 'unknown':
       switch (tryLock(fs, file, options.probe ?? SYSTEM)) {
         case 'acquired':
           return
         case 'held':
-          throw heldError(fs, root)
+          throw heldError(fs, logDir)
         case 'unavailable': {
           const isUsed = isInUse(file)
-          if (isUsed === true) throw heldError(fs, root)
+          if (isUsed === true) throw heldError(fs, logDir)
           // Kafka locks the file of a dead kafkats without changing it, so the owner in the file is
           // not enough: the file must be unused too. An empty file stays unknown, because on macOS
           // and Windows Kafka often runs in a virtual machine, whose locks may not show.
@@ -128,14 +128,14 @@ function refuseBroker(
           if (options.brokerIsStopped === true) return
         }
       }
-      if (hasStaleLock(fs, root, options.probe)) {
+      if (hasStaleLock(fs, logDir, options.probe)) {
         throw new BrokerMayRunError(
-          `the broker of ${root} was not shut down cleanly, and no process holds its ${ROOT_LOCK_NAME}`,
+          `the broker of ${logDir} was not shut down cleanly, and no process holds its ${LOG_DIR_LOCK_NAME}`,
           { file, hint: 'make sure that it is stopped and stays so, and give --broker-is-stopped' },
         )
       }
       throw new BrokerMayRunError(
-        `${file} exists and this system does not show who holds it, so a broker may be running on ${root}`,
+        `${file} exists and this system does not show who holds it, so a broker may be running on ${logDir}`,
         { file, hint: 'stop the broker; if it has crashed, give --broker-is-stopped' },
       )
   }
@@ -145,20 +145,20 @@ function refuseBroker(
  * Makes the error for a log directory that is in use, and names the holder as well as the lock file
  * allows.
  */
-function heldError(fs: FileSystem, root: string): PartitionLockedError {
-  const file = join(root, ROOT_LOCK_NAME)
+function heldError(fs: FileSystem, logDir: string): PartitionLockedError {
+  const file = join(logDir, LOG_DIR_LOCK_NAME)
   const owner = readLockOwner(fs, file)
   // The named owner must be alive, because Kafka locks the file of a killed kafkats without
   // changing it.
   if (owner?.isMirror === true && isOwnerAlive(owner, file) !== false) {
     return new PartitionLockedError(
-      `a mirror is running on ${root}: process ${owner.pid} of ${owner.host} holds ${file}`,
+      `a mirror is running on ${logDir}: process ${owner.pid} of ${owner.host} holds ${file}`,
       { file, hint: 'wait until that mirror has ended, or stop it' },
     )
   }
   if (owner?.isBroker === false && isSameProcess(owner)) {
     return new PartitionLockedError(
-      `this process already has a log of ${root} open for writing, which holds ${file}`,
+      `this process already has a log of ${logDir} open for writing, which holds ${file}`,
       {
         file,
         hint: 'close its open logs first; only the logs that one thread opens with openLog share that lock',
@@ -171,12 +171,12 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
       isRunning === true
         ? `process ${owner.pid}`
         : `a broker or by process ${owner.pid} of ${owner.host}`
-    return new PartitionLockedError(`${root} is being written by ${writer}: it holds ${file}`, {
+    return new PartitionLockedError(`${logDir} is being written by ${writer}: it holds ${file}`, {
       file,
       hint: 'wait until it is done, or stop it',
     })
   }
-  return new PartitionLockedError(`a broker is running on ${root}: it holds ${file}`, {
+  return new PartitionLockedError(`a broker is running on ${logDir}: it holds ${file}`, {
     file,
     hint: 'stop the broker first, or work on a copy of the partition',
   })
@@ -201,8 +201,12 @@ function tryLock(
  * returned file is closed. If the system has no such lock, the file alone has to do.
  * @throws PartitionLockedError if a broker was faster
  */
-export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): HeldFile {
-  const path = join(root, ROOT_LOCK_NAME)
+export function holdLogDirLock(
+  fs: FileSystem,
+  logDir: string,
+  probe: LockProbe = SYSTEM,
+): LockedFile {
+  const path = join(logDir, LOG_DIR_LOCK_NAME)
   const file = fs.open(path, 'read-write')
   const state = probe.lock(file.fd)
   const lock = state === 'unavailable' && file.fd >= 0 ? openLocked(path) : state
@@ -210,13 +214,13 @@ export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SY
   const { inode } = file
   file.close()
   if (lock !== 'held') return heldBy(lock, inode)
-  throw new PartitionLockedError(`a broker has just started on ${root}`, {
+  throw new PartitionLockedError(`a broker has just started on ${logDir}`, {
     file: path,
     hint: 'stop the broker first, or work on a copy of the partition',
   })
 }
 
-function heldBy(fd: number, inode: HeldFile['inode']): HeldFile {
+function heldBy(fd: number, inode: LockedFile['inode']): LockedFile {
   let isOpen = true
   const close = (): void => {
     if (isOpen) closeSync(fd)
@@ -230,12 +234,12 @@ function heldBy(fd: number, inode: HeldFile['inode']): HeldFile {
  * disk, which has no space for the text that names the writer.
  * @returns undefined if the system has no such lock, or another process holds it
  */
-export function holdEmptyRootLock(
+export function holdEmptyLogDirLock(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   probe: LockProbe = SYSTEM,
 ): OpenFile | undefined {
-  const file = fs.open(join(root, ROOT_LOCK_NAME), 'create')
+  const file = fs.open(join(logDir, LOG_DIR_LOCK_NAME), 'create')
   if (probe.lock(file.fd) === 'acquired') return file
   file.close()
   return undefined
@@ -250,16 +254,16 @@ export function holdEmptyRootLock(
 export function hasLiveWriter(
   fs: FileSystem,
   dir: string,
-  root: string | undefined,
+  logDir: string | undefined,
   probe: LockProbe = SYSTEM,
 ): boolean {
   const dryRun = dryRunOf(fs)
   if (dryRun !== undefined) return dryRun.hasWriter(dir)
   const locks = [join(dir, PARTITION_LOCK_NAME)]
-  if (root !== undefined) locks.push(join(root, ROOT_LOCK_NAME))
+  if (logDir !== undefined) locks.push(join(logDir, LOG_DIR_LOCK_NAME))
   const namesLiving = locks.some((path) => namesLivingWriter(fs, path))
-  if (namesLiving || root === undefined) return namesLiving
-  return rootLockState(fs, root, probe) === 'held'
+  if (namesLiving || logDir === undefined) return namesLiving
+  return logDirLockState(fs, logDir, probe) === 'held'
 }
 
 /**
@@ -267,16 +271,17 @@ export function hasLiveWriter(
  * short. A command or `openLog` locks each partition that it writes to, so its lock on the log
  * directory does not count for the other partitions.
  */
-export function isLogInUse(fs: FileSystem, dir: string, root: string | undefined): boolean {
-  const owner = root === undefined ? undefined : readLockOwner(fs, join(root, ROOT_LOCK_NAME))
+export function isLogInUse(fs: FileSystem, dir: string, logDir: string | undefined): boolean {
+  const owner =
+    logDir === undefined ? undefined : readLockOwner(fs, join(logDir, LOG_DIR_LOCK_NAME))
   // The named owner must be running, because Kafka locks the file of a killed kafkats without
   // changing it.
   const locksPartitions = owner?.isBroker === false && isProcessRunning(owner) === true
-  return hasLiveWriter(fs, dir, locksPartitions ? undefined : root)
+  return hasLiveWriter(fs, dir, locksPartitions ? undefined : logDir)
 }
 
 function isLockedBy(probe: LockProbe, path: string): boolean | undefined {
-  return probe.isLocked?.(path) ?? isListed(probe, path)
+  return probe.isLocked?.(path) ?? isInProcLocks(probe, path)
 }
 
 /**
@@ -284,7 +289,7 @@ function isLockedBy(probe: LockProbe, path: string): boolean | undefined {
  * third field from the end of a line is `major:minor:inode`. Only the inode is compared, because
  * the device numbers differ on some file systems.
  */
-function isListed(probe: LockProbe, path: string): boolean | undefined {
+function isInProcLocks(probe: LockProbe, path: string): boolean | undefined {
   const locks = probe.locks()
   if (locks === undefined) return undefined
   const inode = probe.inode(path)

@@ -5,7 +5,7 @@
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { checkpointedName, parsePartitionFolder, PARTITION_METADATA_NAME } from '../files/names.ts'
+import { checkpointedName, parsePartitionDir, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import {
@@ -24,9 +24,9 @@ export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
  * The lock file of a log directory. A broker holds an OS lock on it while it runs, and removes it
  * at an orderly stop.
  */
-export const ROOT_LOCK_NAME = '.lock'
+export const LOG_DIR_LOCK_NAME = '.lock'
 
-const MARKS_OF_A_ROOT = [
+const MARKS_OF_A_LOG_DIR = [
   META_PROPERTIES_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -39,9 +39,9 @@ const MARKS_OF_A_ROOT = [
  * The offsets that a log directory records for one of its partitions. An offset is undefined if its
  * checkpoint has no line for the partition.
  */
-export interface RootState {
+export interface LogDirState {
   /** The absolute path of the log directory. */
-  readonly root: string
+  readonly logDir: string
   readonly recoveryPoint: bigint | undefined
   readonly logStartOffset: bigint | undefined
   readonly highWatermark: bigint | undefined
@@ -50,8 +50,8 @@ export interface RootState {
 }
 
 /** Whether a directory is an entry of a broker's `log.dirs`: it holds `meta.properties`, a checkpoint or a clean marker. */
-export function isDataRoot(fs: FileSystem, dir: string): boolean {
-  return MARKS_OF_A_ROOT.some((name) => fs.exists(join(dir, name)))
+export function isLogDir(fs: FileSystem, dir: string): boolean {
+  return MARKS_OF_A_LOG_DIR.some((name) => fs.exists(join(dir, name)))
 }
 
 /**
@@ -60,10 +60,10 @@ export function isDataRoot(fs: FileSystem, dir: string): boolean {
  * No broker opens a program's log with another name, so such a log behaves the same wherever it
  * lies.
  */
-export function belongsToRoot(fs: FileSystem, root: string, folder: string): boolean {
+export function belongsToLogDir(fs: FileSystem, logDir: string, dirName: string): boolean {
   return (
-    parsePartitionFolder(folder) !== undefined ||
-    ifIntact(() => fs.exists(join(root, folder, PARTITION_METADATA_NAME))) === true
+    parsePartitionDir(dirName) !== undefined ||
+    ifIntact(() => fs.exists(join(logDir, dirName, PARTITION_METADATA_NAME))) === true
   )
 }
 
@@ -71,10 +71,10 @@ export function belongsToRoot(fs: FileSystem, root: string, folder: string): boo
  * Returns the log directory of a partition directory, or undefined if it belongs to none. The
  * partition directory need not exist.
  */
-export function dataRootOf(fs: FileSystem, partitionDir: string): string | undefined {
+export function logDirOf(fs: FileSystem, partitionDir: string): string | undefined {
   const dir = resolve(partitionDir)
-  const root = dirname(dir)
-  return isDataRoot(fs, root) && belongsToRoot(fs, root, basename(dir)) ? root : undefined
+  const logDir = dirname(dir)
+  return isLogDir(fs, logDir) && belongsToLogDir(fs, logDir, basename(dir)) ? logDir : undefined
 }
 
 /**
@@ -82,27 +82,27 @@ export function dataRootOf(fs: FileSystem, partitionDir: string): string | undef
  * @returns undefined for a directory that is in no log directory
  * @throws CorruptCheckpointError for a checkpoint that cannot be read
  */
-export function readRootState(
+export function readLogDirState(
   fs: FileSystem,
   partitionDir: string,
   read: typeof rereadOffsetCheckpoint = rereadOffsetCheckpoint,
-): RootState | undefined {
-  const root = dataRootOf(fs, partitionDir)
-  if (root === undefined) return undefined
+): LogDirState | undefined {
+  const logDir = logDirOf(fs, partitionDir)
+  if (logDir === undefined) return undefined
   const name = checkpointedName(basename(resolve(partitionDir)))
   const offsetIn = (checkpoint: string): bigint | undefined => {
-    const path = join(root, checkpoint)
+    const path = join(logDir, checkpoint)
     return fs.exists(path) ? read(fs, path).get(name) : undefined
   }
-  const hasStarts = !isBlankCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
+  const hasStarts = !isBlankCheckpoint(fs, join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME))
   const state = {
-    root,
+    logDir,
     recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),
     logStartOffset: hasStarts
       ? offsetIn(LOG_START_OFFSET_CHECKPOINT_NAME)
       : findStartInEpochs(fs, partitionDir),
     highWatermark: offsetIn(REPLICATION_OFFSET_CHECKPOINT_NAME),
-    cleanShutdown: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
+    cleanShutdown: fs.exists(join(logDir, CLEAN_SHUTDOWN_NAME)),
   }
   // A dry run beside a running broker ignores the high watermark. That checkpoint lags by seconds,
   // and the broker will write a later one when it stops.

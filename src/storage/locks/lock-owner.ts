@@ -7,7 +7,7 @@ import { type BigIntStats, fstatSync, readlinkSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { readProc } from '../../base/platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
-import { isOnLocalDisk, isPosixLocked, unlessRefused } from './posix-lock.ts'
+import { isOnLocalDisk, isPosixLocked, unlessSystemError } from './posix-lock.ts'
 
 /** The process that a lock file names. */
 export interface LockOwner {
@@ -165,7 +165,7 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   if (isInOtherContainer(owner)) return isLocked ?? 'unknown'
   const isRunning = isProcessRunning(owner)
   if (isRunning !== true || file === undefined) return isRunning
-  const found = unlessRefused(() => idOf(statSync(path, { bigint: true })))
+  const found = unlessSystemError(() => idOf(statSync(path, { bigint: true })))
   // Another mount of the same directory may have inodes and locks of its own, so the running owner
   // counts as alive.
   if (found?.device !== file.device) return true

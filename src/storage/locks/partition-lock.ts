@@ -29,7 +29,7 @@ import {
 } from './lock-owner.ts'
 import { isOnLocalDisk, openLockFile, openWithPosixLock, tryPosixLock } from './posix-lock.ts'
 import { openFileLimit } from '../files/open-file-limit.ts'
-import { againIfRemoved } from './racing.ts'
+import { retryIfRemoved } from './racing.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 const MAX_LOCK_BYTES = 4096
@@ -37,9 +37,9 @@ const MAX_LOCK_BYTES = 4096
  * Matches a dead writer's lock that was renamed during a takeover. If it remains, it shows that the
  * log was not closed, as the lock itself does.
  */
-const ASIDE_NAME = /^\.lock\.\d+\.tmp$/
+const DEAD_LOCK_NAME = /^\.lock\.\d+\.tmp$/
 /** Matches a lock that was still being written when its writer died. */
-const NEW_NAME = /^\.lock\.\d+\.new$/
+const STAGED_LOCK_NAME = /^\.lock\.\d+\.new$/
 
 /**
  * The locks that this process has abandoned but that still name it, because the disk refused to
@@ -73,14 +73,14 @@ export interface LockOptions {
 }
 
 /** A file that stays locked until it is closed. */
-export type HeldFile = Pick<OpenFile, 'inode' | 'close'>
+export type LockedFile = Pick<OpenFile, 'inode' | 'close'>
 
 interface AcquireOptions extends LockOptions {
   /**
    * Takes the OS lock on a dead writer's file, which keeps others from it while it is replaced. It
    * throws if another process was faster.
    */
-  readonly holdDead?: () => HeldFile
+  readonly holdDead?: () => LockedFile
   /**
    * The result of an earlier {@link lockLeftoversIn}, which saves listing the directory unless a
    * dead writer's lock is there. It is only for a log directory, where the clean marker and not
@@ -103,7 +103,7 @@ interface WrittenLock {
    * The dead writer's file that this lock has replaced. It stays locked too, because a broker may
    * have opened it a moment before.
    */
-  readonly replaced?: HeldFile | undefined
+  readonly replaced?: LockedFile | undefined
 }
 
 /**
@@ -114,7 +114,7 @@ export class PartitionLock {
   readonly #fs: FileSystem
   readonly #path: string
   #text: Buffer
-  readonly #replaced: HeldFile | undefined
+  readonly #replaced: LockedFile | undefined
   #fd: number | undefined
   #hasOsLock: boolean
   #tookOver = false
@@ -132,7 +132,7 @@ export class PartitionLock {
   /** Throws PartitionLockedError if another writer has the directory. */
   static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
     dryRunOf(fs)?.noteLock(dir, true)
-    return againIfRemoved(() => PartitionLock.#acquire(fs, dir, options))
+    return retryIfRemoved(() => PartitionLock.#acquire(fs, dir, options))
   }
 
   static #acquire(fs: FileSystem, dir: string, options: AcquireOptions): PartitionLock {
@@ -150,14 +150,14 @@ export class PartitionLock {
     let written = writeLock(fs, path, owner, staged)
     const known = written === undefined ? undefined : options.leftovers
     if (written === undefined) {
-      const judged = readLock(fs, path)
-      ensureDead(dir, path, judged, isAlive)
+      const deadText = readLock(fs, path)
+      ensureDead(dir, path, deadText, isAlive)
       const dead = options.holdDead?.() ?? holdDead(fs, dir, path)
       try {
         // Another writer may have replaced the dead lock before this process got the OS lock on it.
         const isSameFile = dead?.inode === undefined || fs.stat(path)?.inode === dead.inode
-        if (isSameFile && readLock(fs, path).equals(judged))
-          written = takeOver(fs, path, owner, judged)
+        if (isSameFile && readLock(fs, path).equals(deadText))
+          written = takeOver(fs, path, owner, deadText)
       } finally {
         if (written?.fd === undefined) dead?.close()
         else written = { ...written, replaced: dead }
@@ -171,12 +171,12 @@ export class PartitionLock {
     try {
       if (written.needsHolding === true) lock.#hold(owner)
       const names = known === undefined ? lockLeftoversIn(fs, dir) : [...known, basename(staged)]
-      const aside = names.filter((name) => ASIDE_NAME.test(name))
+      const deadLocks = names.filter((name) => DEAD_LOCK_NAME.test(name))
       fs.syncDirectory(dir) // nothing may be changed before the lock is sure to outlive a power loss
-      for (const name of [...aside, ...names.filter((name) => NEW_NAME.test(name))]) {
+      for (const name of [...deadLocks, ...names.filter((name) => STAGED_LOCK_NAME.test(name))]) {
         fs.remove(join(dir, name))
       }
-      lock.#tookOver = aside.length > 0
+      lock.#tookOver = deadLocks.length > 0
       return lock
     } catch (error) {
       lock.abandon()
@@ -272,7 +272,7 @@ export class PartitionLock {
  * owner of the lock removes them.
  */
 export function lockLeftoversIn(fs: FileSystem, dir: string): readonly string[] {
-  return fs.list(dir).filter((name) => ASIDE_NAME.test(name) || NEW_NAME.test(name))
+  return fs.list(dir).filter((name) => DEAD_LOCK_NAME.test(name) || STAGED_LOCK_NAME.test(name))
 }
 
 function stagedPath(lockPath: string): string {
@@ -355,16 +355,16 @@ function takeOver(
   fs: FileSystem,
   path: string,
   owner: LockOwner,
-  judged: Buffer,
+  deadText: Buffer,
 ): WrittenLock | undefined {
-  const aside = `${path}.${uniqueNumber()}.tmp`
-  fs.rename(path, aside)
-  if (readLock(fs, aside).equals(judged)) return writeLock(fs, path, owner)
+  const renamed = `${path}.${uniqueNumber()}.tmp`
+  fs.rename(path, renamed)
+  if (readLock(fs, renamed).equals(deadText)) return writeLock(fs, path, owner)
   // Another process has taken over the dead lock meanwhile, so the renamed file is that process's
   // live lock, and is put back. It must stay the same inode, because a copy would have no OS lock
   // and look dead.
-  if (!tryLink(fs, aside, path) && !fs.exists(path)) fs.rename(aside, path)
-  fs.remove(aside)
+  if (!tryLink(fs, renamed, path) && !fs.exists(path)) fs.rename(renamed, path)
+  fs.remove(renamed)
   return undefined
 }
 

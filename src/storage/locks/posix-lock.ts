@@ -38,7 +38,7 @@ export function tryPosixLock(fd: number): 'acquired' | 'held' | 'unavailable' {
 export function isPosixLocked(path: string): boolean | undefined {
   const calls = linuxCalls()
   if (calls === undefined) return undefined
-  const fd = unlessRefused(() => openSync(path, flags.O_RDONLY | flags.O_NONBLOCK))
+  const fd = unlessSystemError(() => openSync(path, flags.O_RDONLY | flags.O_NONBLOCK))
   if (fd === undefined) return undefined
   const type = calls.lock(fd, F_OFD_GETLK)
   closeSync(fd)
@@ -57,7 +57,7 @@ export function openWithPosixLock(path: string): number | undefined {
   if (fd === undefined) return undefined
   // A mandatory lock, as on SMB, is given up again, because it would keep everybody from reading
   // who the writer is.
-  const isReadable = (): boolean => unlessRefused(() => readFileSync(path)) !== undefined
+  const isReadable = (): boolean => unlessSystemError(() => readFileSync(path)) !== undefined
   if (calls.lock(fd, F_OFD_SETLK) >= 0 && (isOnLocalDisk(path) || isReadable())) return fd
   closeSync(fd)
   return undefined
@@ -68,7 +68,7 @@ export function openWithPosixLock(path: string): number | undefined {
  * system refuses.
  */
 export function openLockFile(path: string): number | undefined {
-  return unlessRefused(() => openSync(path, flags.O_RDWR | flags.O_NOFOLLOW))
+  return unlessSystemError(() => openSync(path, flags.O_RDWR | flags.O_NOFOLLOW))
 }
 
 /**
@@ -76,11 +76,11 @@ export function openLockFile(path: string): number | undefined {
  * to other machines.
  */
 export function isOnLocalDisk(path: string): boolean {
-  return unlessRefused(() => isLocal(diskTypeOf(path))) === true
+  return unlessSystemError(() => isLocal(diskTypeOf(path))) === true
 }
 
 /** Returns the result of a call, or undefined if it throws an error of the operating system. */
-export function unlessRefused<Result>(call: () => Result): Result | undefined {
+export function unlessSystemError<Result>(call: () => Result): Result | undefined {
   try {
     return call()
   } catch (error) {

@@ -8,7 +8,7 @@ const MAX_ATTEMPTS = 5
  * the directory free. If the file stays missing, as the target of a broken link does, its error is
  * thrown after a few attempts.
  */
-export function againIfRemoved<Result>(work: () => Result): Result {
+export function retryIfRemoved<Result>(work: () => Result): Result {
   for (let attempt = 1; ; attempt++) {
     try {
       return work()

@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import { PartitionLockedError } from '../../base/errors.ts'
 import {
   ensureNoBroker,
-  holdEmptyRootLock,
-  holdRootLock,
+  holdEmptyLogDirLock,
+  holdLogDirLock,
   type LockProbe,
 } from './data-root-guard.ts'
-import { ROOT_LOCK_NAME } from './data-root.ts'
+import { LOG_DIR_LOCK_NAME } from './data-root.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { type LockOwner, thisProcess } from './lock-owner.ts'
-import { type HeldFile, PartitionLock } from './partition-lock.ts'
+import { type LockedFile, PartitionLock } from './partition-lock.ts'
 
 /** The fields that the lock file has for each kind of holder. */
 const ROLES = {
@@ -25,17 +25,17 @@ type Role = keyof typeof ROLES
  * The `.lock` of a log directory. Its contents keep other kafkats writers out, as for a
  * `PartitionLock`, and an OS lock on it keeps Kafka out.
  */
-export class RootLock {
+export class LogDirLock {
   /** Removes the lock file. */
   readonly #remove: () => void
-  readonly #file: HeldFile | undefined
+  readonly #file: LockedFile | undefined
   /**
    * The error of a full disk that kept the file from naming its writer, so that only the OS lock is
    * held. It is undefined otherwise.
    */
   readonly spaceError: Error | undefined
 
-  private constructor(remove: () => void, file: HeldFile | undefined, spaceError?: Error) {
+  private constructor(remove: () => void, file: LockedFile | undefined, spaceError?: Error) {
     this.spaceError = spaceError
     this.#remove = remove
     this.#file = file
@@ -43,38 +43,38 @@ export class RootLock {
 
   static acquire(
     fs: FileSystem,
-    root: string,
+    logDir: string,
     probe: LockProbe | undefined,
     leftovers?: readonly string[],
     role: Role = 'writer',
-  ): RootLock {
+  ): LogDirLock {
     try {
-      return RootLock.#acquire(fs, root, probe, leftovers, role)
+      return LogDirLock.#acquire(fs, logDir, probe, leftovers, role)
     } catch (error) {
-      const file = isOutOfSpace(error) ? holdEmptyRootLock(fs, root, probe) : undefined
+      const file = isOutOfSpace(error) ? holdEmptyLogDirLock(fs, logDir, probe) : undefined
       if (file === undefined) throw error
-      const path = join(root, ROOT_LOCK_NAME)
+      const path = join(logDir, LOG_DIR_LOCK_NAME)
       const remove = (): void => {
         if (file.inode === undefined || fs.stat(path)?.inode === file.inode) fs.remove(path)
       }
-      return new RootLock(remove, file, error as Error)
+      return new LogDirLock(remove, file, error as Error)
     }
   }
 
   static #acquire(
     fs: FileSystem,
-    root: string,
+    logDir: string,
     probe: LockProbe | undefined,
     leftovers: readonly string[] | undefined,
     role: Role,
-  ): RootLock {
+  ): LogDirLock {
     // A dead writer's file is renamed during the takeover. The OS lock on it is taken first, so
     // that no broker gets it meanwhile.
-    const hold = (): HeldFile => holdRootLock(fs, root, probe)
+    const hold = (): LockedFile => holdLogDirLock(fs, logDir, probe)
     const owner = { ...thisProcess(), ...ROLES[role] }
-    const lock = PartitionLock.acquire(fs, root, { owner, holdDead: hold, leftovers })
+    const lock = PartitionLock.acquire(fs, logDir, { owner, holdDead: hold, leftovers })
     try {
-      return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
+      return new LogDirLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
     } catch (error) {
       // If a broker was faster, it has locked this very file, which must therefore stay.
       if (!(error instanceof PartitionLockedError)) lock.release()
@@ -95,9 +95,9 @@ export class RootLock {
  * Checks that no broker runs in a log directory, and then locks it.
  * @throws PartitionLockedError if a broker or another writer has the log directory
  */
-export function lockDataRoot(
+export function lockLogDir(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   options: {
     readonly lockProbe?: LockProbe | undefined
     /**
@@ -112,12 +112,12 @@ export function lockDataRoot(
     readonly brokerIsStopped?: boolean | undefined
   },
   role: Role = 'writer',
-): RootLock {
+): LogDirLock {
   const { lockProbe: probe, brokerIsStopped = false } = options
-  ensureNoBroker(fs, root, { brokerIsStopped, ...(probe !== undefined && { probe }) })
-  return RootLock.acquire(
+  ensureNoBroker(fs, logDir, { brokerIsStopped, ...(probe !== undefined && { probe }) })
+  return LogDirLock.acquire(
     fs,
-    root,
+    logDir,
     probe,
     options.lockLeftovers,
     options.isMirror === true ? 'mirror' : role,

@@ -4,7 +4,7 @@ import type { AppendPlan } from '../append/plan.ts'
 import { movePlan } from '../append/prepared.ts'
 import type { LogFlusher } from '../flush/log-flusher.ts'
 import { checkProducers } from '../producers/check.ts'
-import { append, changesEpochs, takeBack } from './append.ts'
+import { append, changesEpochs, rollBackWriteAhead } from './append.ts'
 import { roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 
@@ -86,7 +86,7 @@ export class AsyncAppends {
     const state = this.#state
     const writesAhead =
       options.planAgain === undefined &&
-      state.local.activeSegment.file.writer?.takes(plan.bytes.length) === true
+      state.local.activeSegment.file.writer?.shouldTake(plan.bytes.length) === true
     const hasToWait =
       writesAhead ||
       this.drained !== undefined ||
@@ -179,7 +179,7 @@ export class AsyncAppends {
       try {
         return { info: this.#appendAndFlush(planner()) }
       } finally {
-        takeBack(state)
+        rollBackWriteAhead(state)
       }
     })
   }
@@ -230,7 +230,7 @@ export class AsyncAppends {
   async #prepareFlushedRoll(): Promise<void> {
     const { producerState } = this.#state
     const { checkpoint } = this.#flusher
-    if (checkpoint?.isTooHigh() === true) await checkpoint.lowerAside()
+    if (checkpoint?.isTooHigh() === true) await checkpoint.lowerInBackground()
     if (producerState.needsPreparation) await this.#nextTurn()
     const steps = producerState.prepareSnapshot()
     while (steps.next().done !== true) await this.#nextTurn()

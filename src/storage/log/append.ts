@@ -15,7 +15,7 @@ import { checkProducers, type KnownProducers, type ProducerCheck } from '../prod
 import { firstOffsetOf } from '../producers/state-entry.ts'
 
 /** The result or the error of one append of {@link appendAll}. */
-export type AppendOutcome = { readonly info: AppendInfo } | { readonly error: KafkatsError }
+export type LogAppendOutcome = { readonly info: AppendInfo } | { readonly error: KafkatsError }
 
 type AcceptedProducers = Exclude<ProducerCheck, { readonly duplicate: unknown }>
 
@@ -34,9 +34,9 @@ interface AcceptedAppend {
 export function append(
   state: LogState,
   plan: AppendPlan | undefined,
-  leavesFlush = false,
+  callerFlushes = false,
 ): AppendInfo {
-  const gathering = new GatheredAppends(state, leavesFlush)
+  const gathering = new GatheredAppends(state, callerFlushes)
   const info = gathering.add(plan)
   gathering.write()
   return info
@@ -56,20 +56,20 @@ export function appendAll<T>(
   appends: readonly T[],
   planOf: (append: T, logEndOffset: bigint) => AppendPlan | undefined,
   options: { readonly stopAtRefusal: boolean; readonly stopBeforeRoll?: boolean },
-): AppendOutcome[] {
+): LogAppendOutcome[] {
   const gathering = new GatheredAppends(state)
-  const outcomes: AppendOutcome[] = []
+  const outcomes: LogAppendOutcome[] = []
   /** The number of outcomes that are final, because their appends have been written. */
-  let settled = 0
+  let finalCount = 0
   gathering.onWritten = () => {
-    settled = outcomes.length
+    finalCount = outcomes.length
   }
-  const failed = (error: unknown): AppendOutcome[] => {
+  const failed = (error: unknown): LogAppendOutcome[] => {
     if (!(error instanceof KafkatsError)) throw error
     const end = options.stopAtRefusal ? outcomes.length : appends.length
     return [
-      ...outcomes.slice(0, settled),
-      ...Array.from({ length: end - settled }, () => ({ error })),
+      ...outcomes.slice(0, finalCount),
+      ...Array.from({ length: end - finalCount }, () => ({ error })),
     ]
   }
   for (const next of appends) {
@@ -101,7 +101,7 @@ export function appendAll<T>(
  */
 class GatheredAppends {
   readonly #state: LogState
-  readonly #leavesFlush: boolean
+  readonly #callerFlushes: boolean
   #waiting: AcceptedAppend[] = []
   #bytes = 0
   #batchCount = 0
@@ -112,8 +112,8 @@ class GatheredAppends {
   /** A callback that runs each time that gathered appends have been written to the log. */
   onWritten: (() => void) | undefined
 
-  constructor(state: LogState, leavesFlush = false) {
-    this.#leavesFlush = leavesFlush
+  constructor(state: LogState, callerFlushes = false) {
+    this.#callerFlushes = callerFlushes
     this.#state = state
   }
 
@@ -138,7 +138,7 @@ class GatheredAppends {
     const { bytes, batches, lastOffset } = plan
     if (changesEpochs(state, batches)) {
       this.write()
-      takeBack(state)
+      rollBackWriteAhead(state)
     }
     state.flusher?.settleTopicId()
     assignEpochs(state, batches)
@@ -248,10 +248,10 @@ class GatheredAppends {
       // must not be left unflushed behind them.
       const isFlushDue =
         end - local.recoveryPoint >= state.config.flushMessages ||
-        (state.isFlushDue && !this.#leavesFlush)
+        (state.isFlushDue && !this.#callerFlushes)
       if (isFlushDue) state.flushDueAt = end
       state.advanceHighWatermark()
-      if (isFlushDue && !this.#leavesFlush) flush(state)
+      if (isFlushDue && !this.#callerFlushes) flush(state)
     } catch (error) {
       state.fail()
       throw error
@@ -292,9 +292,9 @@ function assignEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): vo
  * not appended. This must precede a new leader epoch, or the batch would belong to that epoch after
  * a crash. A failure leaves the log unusable.
  */
-export function takeBack(state: LogState): void {
+export function rollBackWriteAhead(state: LogState): void {
   try {
-    state.local.activeSegment.file.takeBack?.()
+    state.local.activeSegment.file.discardWriteAhead?.()
   } catch (error) {
     state.fail()
     throw error

@@ -33,7 +33,7 @@ export interface CheckedRange {
 export class CheckedBatches {
   readonly #segment: LogSegment
   /** The base offset of the next segment; undefined for the last one. */
-  readonly #limit: bigint | undefined
+  readonly #nextBaseOffset: bigint | undefined
   readonly #range: CheckedRange
   readonly #scanner: BatchScanner
   readonly #start: number
@@ -41,7 +41,7 @@ export class CheckedBatches {
 
   constructor(segment: LogSegment, limit: bigint | undefined, range: CheckedRange) {
     this.#segment = segment
-    this.#limit = limit
+    this.#nextBaseOffset = limit
     this.#range = range
     this.#nextOffset = segment.baseOffset
     this.#start = startPosition(segment, range.startOffset)
@@ -78,7 +78,7 @@ export class CheckedBatches {
     // The first offset of a compressed message would cost a decompression.
     const baseOffset = magic === MAGIC_VALUE_V2 ? batch.baseOffset : lastOffset
     const expected = this.#nextOffset
-    const limit = this.#limit
+    const limit = this.#nextBaseOffset
     let problem: string | undefined
     if (baseOffset < expected || lastOffset < baseOffset) problem = `begin below ${expected}`
     else if (limit !== undefined && lastOffset >= limit)
@@ -98,8 +98,10 @@ export class CheckedBatches {
     if (following !== undefined)
       return following > batch.lastOffset ? undefined : `overlap the next batch, at ${following}`
     const knowsPredecessor = position === 0 || position > this.#start
-    const isLast = this.#limit === undefined && knowsPredecessor && batch.count !== undefined
-    return isLast && this.#range.proof.isMovedUp(this.#segment.baseOffset, batch, this.#nextOffset)
+    const isLast =
+      this.#nextBaseOffset === undefined && knowsPredecessor && batch.count !== undefined
+    return isLast &&
+      this.#range.proof.hasDamagedBaseOffset(this.#segment.baseOffset, batch, this.#nextOffset)
       ? 'contradict the producer snapshot at the log end'
       : undefined
   }
@@ -112,7 +114,7 @@ export class CheckedBatches {
     const { file, baseOffset, logPath } = this.#segment
     const { position, end } = this.#scanner
     const { proof } = this.#range
-    const [nextOffset, limit] = [this.#nextOffset, this.#limit]
+    const [nextOffset, limit] = [this.#nextOffset, this.#nextBaseOffset]
     if (nextOffset === limit) return
     const after = eventAfter(file, { position, nextOffset }, end)
     if (after !== undefined && (limit !== undefined || !isTornTail(after)))
@@ -121,11 +123,11 @@ export class CheckedBatches {
       limit === undefined
         ? proof.findLaterEnd(baseOffset, { position, nextOffset }, after)
         : proof.findInGap(nextOffset, limit, baseOffset)
-    if (loss !== undefined) throw lossError(loss)
+    if (loss !== undefined) throw provenLossError(loss)
   }
 }
 
-export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
+export function provenLossError({ file, message }: ProvenLoss): CorruptBatchError {
   return new CorruptBatchError(message, {
     file,
     ...advice`${kafkats('verify')} names the repair`,

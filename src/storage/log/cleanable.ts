@@ -7,7 +7,7 @@ import { sizeOfSegments } from '../segments/segments.ts'
 import type { Log } from './log.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { learnTimestamps } from '../segments/timestamp-lookup.ts'
+import { loadMaxTimestamps } from '../segments/timestamp-lookup.ts'
 
 /** The part of a log that a pass of the cleaner would work on. */
 export interface CleanableRange {
@@ -48,9 +48,9 @@ export function cleanableRange(
   const active = segments.at(-1)
   const inactive = segments.slice(0, -1)
   const lag = config.minCompactionLagMs
-  const young =
+  const firstTooRecent =
     lag > 0n ? dirty.find(({ largestTimestamp }) => largestTimestamp > now - lag) : undefined
-  const bounds = [log.lastStableOffset, active?.baseOffset, young?.baseOffset, limit]
+  const bounds = [log.lastStableOffset, active?.baseOffset, firstTooRecent?.baseOffset, limit]
   const bound = bounds
     .filter((offset) => offset !== undefined)
     .reduce((min, offset) => (offset < min ? offset : min))
@@ -82,7 +82,7 @@ export function* prepareCleanableRange(
   { checkpoint, now }: Parameters<typeof cleanableRange>[1],
 ): Steps<void> {
   const lag = log.config.minCompactionLagMs
-  if (lag > 0n) yield* learnTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
+  if (lag > 0n) yield* loadMaxTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
 }
 
 /**
@@ -91,10 +91,10 @@ export function* prepareCleanableRange(
 export function* isWorthCleaning(
   log: Log,
   { cleanableBytes, dirtyRatio }: CleanableRange,
-  from: Parameters<typeof cleanableRange>[1],
+  options: Parameters<typeof cleanableRange>[1],
 ): Steps<boolean> {
   const isDirty = dirtyRatio > log.config.minCleanableDirtyRatio
-  return cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from)))
+  return cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, options)))
 }
 
 /**

@@ -23,7 +23,7 @@ export class DisplacedSegments {
    * The number of files plus their total size in the partition directory at the last check, which
    * shows whether a copy is still running.
    */
-  #extent: number | undefined
+  #lastFingerprint: number | undefined
 
   private constructor(fs: FileSystem, { dir, segments }: Log, cutBytes: number) {
     this.#fs = fs
@@ -57,7 +57,7 @@ export class DisplacedSegments {
    * @throws StorageIoError if a file is missing or shorter than it was, or if the files are copies
    * (they have other inodes) and their directory has changed since the last call
    */
-  *ensureBack(): Steps<void> {
+  *ensureRestored(): Steps<void> {
     let isCopy = false
     for (const { path, bytes, inode } of this.#files) {
       const stat = this.#fs.stat(path)
@@ -81,13 +81,13 @@ export class DisplacedSegments {
    * count, because a copy may bring the indexes and snapshots after the segments.
    */
   *#hasChanged(): Steps<boolean> {
-    const before = this.#extent
-    let extent = 0
+    const before = this.#lastFingerprint
+    let fingerprint = 0
     for (const name of this.#fs.list(this.#dir)) {
-      extent += 1 + (this.#fs.stat(pathIn(this.#dir, name))?.size ?? 0)
+      fingerprint += 1 + (this.#fs.stat(pathIn(this.#dir, name))?.size ?? 0)
       yield
     }
-    this.#extent = extent
-    return extent !== before
+    this.#lastFingerprint = fingerprint
+    return fingerprint !== before
   }
 }

@@ -11,7 +11,7 @@ import { beyondSegmentError } from '../segments/batch-scanner.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
-import { beginsAtOrAbove, CheckedBatches, lossError } from './checked-batches.ts'
+import { beginsAtOrAbove, CheckedBatches, provenLossError } from './checked-batches.ts'
 import type { LogState } from './state.ts'
 
 type Batches = Generator<Batch, void, void>
@@ -36,43 +36,53 @@ export function iterateBatches(state: LogState, options: IterateOptions): Batche
   const bound = state.isolationEnd(options.isolation ?? 'log_end')
   // The end offset of a read-only log may lie before damage, which the iteration must reach in
   // order to report it.
-  const isWhole = state.context.readOnly && bound === state.logEndOffset
+  const readsToEndOfFiles = state.context.readOnly && bound === state.logEndOffset
   const range = rangeOf(
     options,
     highest(startOffset, state.logStartOffset),
-    isWhole ? undefined : bound,
+    readsToEndOfFiles ? undefined : bound,
   )
-  return checkedBatches(state, range, { wantedFrom: startOffset, checkCrcs, reuseBuffer })
+  return checkedBatches(state, range, { requestedStart: startOffset, checkCrcs, reuseBuffer })
 }
 
 function* checkedBatches(
   state: LogState,
   range: Range,
-  how: { readonly wantedFrom: bigint; readonly checkCrcs: boolean; readonly reuseBuffer: boolean },
+  options: {
+    readonly requestedStart: bigint
+    readonly checkCrcs: boolean
+    readonly reuseBuffer: boolean
+  },
 ): Batches {
   const { segments } = state.local
   const { proof } = state
-  const { checkCrcs, reuseBuffer } = how
+  const { checkCrcs, reuseBuffer } = options
   const { endOffset } = range
   let { startOffset } = range
   let segment = segments.floor(startOffset) ?? segments.first
-  if (segment?.baseOffset === state.logStartOffset && how.wantedFrom < segment.baseOffset) {
+  if (segment?.baseOffset === state.logStartOffset && options.requestedStart < segment.baseOffset) {
     const loss = proof.findInGap(0n, segment.baseOffset)
-    if (loss !== undefined) throw lossError(loss)
+    if (loss !== undefined) throw provenLossError(loss)
   }
   // A writable log knows its end for certain, so a poll at the end reads nothing.
-  if (how.wantedFrom > 0n && startOffset >= state.logEndOffset && !state.context.readOnly) return
+  if (options.requestedStart > 0n && startOffset >= state.logEndOffset && !state.context.readOnly)
+    return
   while (segment !== undefined && (endOffset === undefined || startOffset < endOffset)) {
-    const limit = segments.higher(segment.baseOffset)?.baseOffset
+    const nextBaseOffset = segments.higher(segment.baseOffset)?.baseOffset
     const filter = range.committedOnly ? abortedFilter(state, segment, startOffset) : undefined
-    using batches = new CheckedBatches(segment, limit, { startOffset, endOffset, checkCrcs, proof })
+    using batches = new CheckedBatches(segment, nextBaseOffset, {
+      startOffset,
+      endOffset,
+      checkCrcs,
+      proof,
+    })
     for (let batch = batches.next(); batch !== undefined; batch = batches.next()) {
       if (filter?.isAborted(batch) !== true) yield reuseBuffer ? batch : copyOfBatch(batch)
     }
-    if (limit === undefined) return
+    if (nextBaseOffset === undefined) return
     // The caller may have compacted or deleted segments between two batches, so the next segment is
     // looked up anew.
-    startOffset = highest(limit, state.logStartOffset)
+    startOffset = highest(nextBaseOffset, state.logStartOffset)
     segment = segments.floor(startOffset)
   }
 }

@@ -5,13 +5,7 @@
  */
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import type {
-  FileStat,
-  FileSystem,
-  FolderEntries,
-  OpenFile,
-  OpenMode,
-} from '../files/file-system.ts'
+import type { FileStat, FileSystem, DirEntries, OpenFile, OpenMode } from '../files/file-system.ts'
 import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX } from '../files/names.ts'
@@ -77,7 +71,7 @@ class ListedOverlay extends OverlayFileSystem {
     this.#disk = disk
   }
 
-  entries(dir: string): FolderEntries {
+  entries(dir: string): DirEntries {
     const kinds = entriesOf(this.#disk, dir)
     return new Map(this.list(dir).map((name) => [name, kinds.get(name) ?? 'other']))
   }
@@ -96,11 +90,11 @@ class RecoveredView extends ForwardingFileSystem {
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    return this.#holderOf(path).open(path, mode)
+    return this.#fileSystemOf(path).open(path, mode)
   }
 
   override stat(path: string): FileStat | undefined {
-    return this.#holderOf(path).stat(path)
+    return this.#fileSystemOf(path).stat(path)
   }
 
   /** Removes the file from the real disk, because the purpose of a removal is to free space. */
@@ -108,7 +102,7 @@ class RecoveredView extends ForwardingFileSystem {
     this.#disk.remove(path)
   }
 
-  #holderOf(path: string): FileSystem {
+  #fileSystemOf(path: string): FileSystem {
     return path.endsWith(LOG_SUFFIX) ? this.#disk : this.below
   }
 }

@@ -4,7 +4,7 @@
  */
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
-import type { ComingAppend } from '../segments/segment.ts'
+import type { RollParams } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
 /**
@@ -17,7 +17,7 @@ const FILLED_SEGMENT_BYTES = 16 * 1024 * 1024
  * Whether an append begins a new segment. This is Kafka's rule, except that a small segment does
  * not roll if the log already has too many segments.
  */
-export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
+export function shouldRoll(local: LocalLog, append: RollParams): boolean {
   const { activeSegment: segment, context, segments } = local
   if (!segment.shouldRoll(append)) return false
   // Only a part of a large append counts, because it may be rejected after the roll, and would then
@@ -56,7 +56,7 @@ export function* rollInSteps(state: LogState): Steps<void> {
 /** Syncs everything above the recovery point; see `Log.flush`. */
 export function flush(state: LogState): void {
   state.checkWritable()
-  if (state.isAsClosed) return
+  if (state.isUnchangedSinceClose) return
   state.writing(() => {
     const { isFlushDue } = state
     const parent = isFlushDue ? state.flusher?.unsyncedParent : undefined

@@ -15,7 +15,7 @@ import {
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { deleteSegments } from '../segments/files.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
-import { learnTimestamps } from '../segments/timestamp-lookup.ts'
+import { loadMaxTimestamps } from '../segments/timestamp-lookup.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
 /**
@@ -114,7 +114,7 @@ export function* prepareDeletion(
   if (flusher === undefined || appends === undefined) return
   const { delete: deletes, retentionMs } = state.config
   if (state.isOpen && deletes && retentionMs >= 0n && log.sizeInBytes > 0)
-    yield* learnTimestamps(log.segments, state.context.now() - retentionMs)
+    yield* loadMaxTimestamps(log.segments, state.context.now() - retentionMs)
   const deletableCount = (): number => {
     state.checkWritable()
     const { length } = deletableByLogStart(log)
@@ -147,7 +147,7 @@ function startAt(state: LogState, { baseOffset }: LogSegment): void {
  * that begin before the first segment would be taken as a sign of lost records. On a full disk the
  * write is skipped, so that the deletion can make room for it.
  */
-function storeStart({ leaderEpochs }: LogState): void {
+function storeLeaderEpochs({ leaderEpochs }: LogState): void {
   try {
     leaderEpochs.catchUp()
   } catch (error) {
@@ -162,21 +162,21 @@ function storeStart({ leaderEpochs }: LogState): void {
 function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: number): number {
   if (candidates.length === 0) return 0
   state.ensureInPlace()
-  state.endCleaning()
+  state.abortCleaning()
   state.writing(() => {
-    let doomed = candidates
+    let toDelete = candidates
     const { segments } = state.local
     if (segments.count === candidates.length) {
       roll(state, 0n)
       const active = state.local.activeSegment.baseOffset
-      doomed = candidates.filter(({ baseOffset }) => baseOffset !== active)
+      toDelete = candidates.filter(({ baseOffset }) => baseOffset !== active)
     }
-    const lastDoomed = doomed.at(-1)
-    if (lastDoomed === undefined) return
-    const survivor = segments.higher(lastDoomed.baseOffset)
+    const lastToDelete = toDelete.at(-1)
+    if (lastToDelete === undefined) return
+    const survivor = segments.higher(lastToDelete.baseOffset)
     if (survivor !== undefined) startAt(state, survivor)
-    storeStart(state)
-    const first = doomed.slice(0, most)
+    storeLeaderEpochs(state)
+    const first = toDelete.slice(0, most)
     deleteSegments(segments, first)
     for (const { baseOffset } of first) state.producerState.removeSnapshotOf(baseOffset)
     state.proof.removeIndexes((base) => base < (segments.first?.baseOffset ?? 0n))

@@ -83,7 +83,7 @@ export class LogState {
   #logStartOffset: bigint
   #highWatermark: OffsetMetadata
   #status: 'open' | 'failed' | 'closed' = 'open'
-  #isAsClosed: boolean
+  #isUnchangedSinceClose: boolean
   /** The pass of the cleaner that is in progress, if any, suspended between two of its steps. */
   #cleaning: Steps<unknown> | undefined
 
@@ -105,7 +105,7 @@ export class LogState {
     this.updateStoredStart = updateStoredStart
     this.mustReachStart = updateStoredStart !== undefined && options.acceptLoss !== true
     this.#lock = opened.lock
-    this.#isAsClosed = opened.isAsClosed
+    this.#isUnchangedSinceClose = opened.isUnchangedSinceClose
     this.#logStartOffset = logStartOffset
     this.#highWatermark = { offset: logStartOffset }
     this.#followsLogEnd = options.highWatermark !== 'manual'
@@ -340,14 +340,14 @@ export class LogState {
    * Whether nothing was written since the last writer closed the log, so that there is nothing to
    * make durable.
    */
-  get isAsClosed(): boolean {
-    return this.#isAsClosed
+  get isUnchangedSinceClose(): boolean {
+    return this.#isUnchangedSinceClose
   }
 
   /** Throws unless the log is open for writing, and notes that it is about to be changed. */
   ensureWritable(): void {
     this.checkWritable()
-    this.#isAsClosed = false
+    this.#isUnchangedSinceClose = false
   }
 
   /**
@@ -394,12 +394,12 @@ export class LogState {
    * operation needs the segments.
    */
   beginCleaning(steps: Steps<unknown>): void {
-    this.endCleaning()
+    this.abortCleaning()
     this.#cleaning = steps
   }
 
   /** Forgets a pass that has finished, so that its memory can be freed. */
-  cleaned(steps: Steps<unknown>): void {
+  onCleaningFinished(steps: Steps<unknown>): void {
     if (this.#cleaning === steps) this.#cleaning = undefined
   }
 
@@ -407,7 +407,7 @@ export class LogState {
    * Aborts the running pass of the cleaner, if any. Call it before segments are removed or closed.
    * The log becomes unusable if the pass's unfinished files cannot be deleted.
    */
-  endCleaning(): void {
+  abortCleaning(): void {
     const steps = this.#cleaning
     this.#cleaning = undefined
     try {
@@ -425,25 +425,26 @@ export class LogState {
    */
   fail(): void {
     const wasOpen = this.isOpen
-    this.endCleaning()
+    this.abortCleaning()
     this.#status = 'failed'
     // A replica, whose high watermark is set by the caller, keeps those appends, because its
     // followers may have fetched them.
-    if (wasOpen && this.isFlushDue && this.#followsLogEnd) this.#cutRejected(this.highWatermark)
+    if (wasOpen && this.isFlushDue && this.#followsLogEnd)
+      this.#truncateRejected(this.highWatermark)
   }
 
   /** See `Log.failFrom`. */
   failFrom(offset: bigint): void {
     if (this.#status === 'closed') return
     this.fail()
-    this.#cutRejected(offset)
+    this.#truncateRejected(offset)
   }
 
   /**
    * Truncates the files to `offset`, as far as the disk allows. The recovery at the next opening
    * does the rest of the truncation.
    */
-  #cutRejected(offset: bigint): void {
+  #truncateRejected(offset: bigint): void {
     const { context, local } = this
     try {
       if (offset >= this.logEndOffset || !local.activeSegment.isInPlace) return
@@ -463,20 +464,20 @@ export class LogState {
    */
   removeSnapshotsAbove(offset: bigint): void {
     const { producerState, context } = this
-    const doomed = producerState.snapshotOffsets.filter((each) => each > offset)
-    for (const each of doomed.reverse()) producerState.removeSnapshotOf(each)
-    if (doomed.length > 0) context.fs.syncDirectory(context.dir)
+    const toRemove = producerState.snapshotOffsets.filter((each) => each > offset)
+    for (const each of toRemove.reverse()) producerState.removeSnapshotOf(each)
+    if (toRemove.length > 0) context.fs.syncDirectory(context.dir)
   }
 
   /** See `Log.close`. */
   close(sync: boolean, flush: boolean): void {
     const { context, local } = this
-    this.endCleaning()
+    this.abortCleaning()
     if (flush) this.checkWritable()
     if (this.#status === 'failed' || context.readOnly) this.abandon()
     if (this.#status === 'closed') return
     this.#status = 'failed' // until everything below has been done
-    const syncs = sync && !this.#isAsClosed
+    const syncs = sync && !this.#isUnchangedSinceClose
     if (syncs) this.flusher?.settle()
     this.flusher?.settleTopicId()
     this.leaderEpochs.catchUp()
@@ -494,7 +495,7 @@ export class LogState {
   /** See `Log.abandon`. */
   abandon(): void {
     if (this.#status === 'closed') return
-    this.endCleaning()
+    this.abortCleaning()
     this.#status = 'closed'
     this.local.closeHandles()
     this.#lock?.abandon()

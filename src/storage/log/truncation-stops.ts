@@ -21,7 +21,7 @@ export interface TruncationStride {
   readonly bytes: number
 }
 
-export const STRIDE: TruncationStride = { segmentCount: 8, bytes: 64 * 1024 * 1024 }
+export const DEFAULT_STRIDE: TruncationStride = { segmentCount: 8, bytes: 64 * 1024 * 1024 }
 
 /**
  * Returns the stops of a truncation to `offset`, highest first. Each is the base offset of a
@@ -34,12 +34,12 @@ export function truncationStops(
 ): readonly bigint[] {
   // No stop is at or below the log start offset. A log that stopped there would have no leader
   // epoch left, by which a leader could see that it must be truncated further.
-  const least = offset < logStartOffset ? logStartOffset : offset
+  const lowerBound = offset < logStartOffset ? logStartOffset : offset
   const kept = segments.floor(offset)
-  const doomed = segments.baseOffsets.filter((base) => base > offset)
+  const removedBases = segments.baseOffsets.filter((base) => base > offset)
   return (kept === undefined ? [] : [...stopsInside(kept, offset, bytes)])
-    .concat(doomed.filter((_, i) => i > 0 && i % segmentCount === 0))
-    .filter((stop) => stop > least)
+    .concat(removedBases.filter((_, i) => i > 0 && i % segmentCount === 0))
+    .filter((stop) => stop > lowerBound)
     .reverse()
 }
 

@@ -16,7 +16,7 @@ import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
 import { deleteBelowStart, rollIfEndingBelow } from './start.ts'
 import type { LogState } from './state.ts'
-import { STRIDE, truncationStops } from './truncation-stops.ts'
+import { DEFAULT_STRIDE, truncationStops } from './truncation-stops.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
 
 /** The facts for which a truncation to `offset` would have to read the log, computed in advance. */
@@ -30,10 +30,10 @@ interface Preparation {
   producers?: ProducerState
 }
 
-type Known = Pick<Preparation, 'offset' | 'largest'>
+type KnownFacts = Pick<Preparation, 'offset' | 'largest'>
 
 /** The most attempts to prepare one truncation while the log keeps changing. */
-const ATTEMPTS = 5
+const MAX_PREPARE_ATTEMPTS = 5
 /** The latest preparation of each log, which the next truncation consumes. */
 const PREPARATIONS = new WeakMap<LogState, Preparation>()
 
@@ -61,18 +61,18 @@ export function* approachTruncation(
   state: LogState,
   offset: bigint,
   isWanted: () => boolean,
-  stride = STRIDE,
+  stride = DEFAULT_STRIDE,
 ): Steps<void> {
   const { local } = state
   let end = state.logEndOffset
-  const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
-  if (offset >= end || !goesOn()) return
+  const shouldContinue = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
+  if (offset >= end || !shouldContinue()) return
   unshareNewEnd(state, offset)
   // No stop lies below the log start offset, so the segments that retention has left there are
   // deleted first.
   while (offset < state.logStartOffset && deleteBelowStart(state, stride.segmentCount) > 0) {
     yield
-    if (!goesOn()) return
+    if (!shouldContinue()) return
   }
   const largest = local.segments.floor(offset)?.timestampLostBy(offset)
   // Every truncation removes the snapshots below the log start offset, so do that here in steps.
@@ -81,16 +81,16 @@ export function* approachTruncation(
     if (snapshot >= state.logStartOffset) break
     state.writing(() => state.producerState.removeSnapshotOf(snapshot))
     yield
-    if (!goesOn()) return
+    if (!shouldContinue()) return
   }
   for (const stop of truncationStops(state, offset, stride)) {
-    yield* prepareTruncation(state, { offset: stop }, goesOn)
-    if (!goesOn()) return
+    yield* prepareTruncation(state, { offset: stop }, shouldContinue)
+    if (!shouldContinue()) return
     stopAt(state, stop)
     end = state.logEndOffset
     yield
   }
-  yield* prepareTruncation(state, { offset, largest }, goesOn)
+  yield* prepareTruncation(state, { offset, largest }, shouldContinue)
 }
 
 /**
@@ -106,7 +106,7 @@ function stopAt(state: LogState, offset: bigint): void {
   // A segment that begins at the stop is deleted and created again, so a crash in between leaves
   // the log ending in the segment before.
   const lowestEnd = endBelow(local.segments.lower(offset), offset)
-  cut(state, { offset, lowestEnd }, found.producers, () =>
+  applyTruncation(state, { offset, lowestEnd }, found.producers, () =>
     local.segments.get(offset) === undefined
       ? local.truncateTo(offset, found.largest)
       : local.truncateToBase(offset),
@@ -124,7 +124,11 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
  * A truncation may read a whole segment for its largest timestamp, and again for its producers.
  * This does both in advance, in steps, and stores the result in `PREPARATIONS`.
  */
-function* prepareTruncation(state: LogState, known: Known, isWanted: () => boolean): Steps<void> {
+function* prepareTruncation(
+  state: LogState,
+  known: KnownFacts,
+  isWanted: () => boolean,
+): Steps<void> {
   const { local, flusher } = state
   const segment = local.segments.floor(known.offset)
   // The truncation would block on syncing the remainder of its file, and on the flusher's queued
@@ -133,14 +137,18 @@ function* prepareTruncation(state: LogState, known: Known, isWanted: () => boole
   if (flusher !== undefined)
     yield isInside ? flusher.syncFile(segment.file).catch(() => undefined) : flusher.done
   // Retention and compaction may change the segments between steps, which invalidates an attempt.
-  for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
-    state.endCleaning()
+  for (let i = 0; i < MAX_PREPARE_ATTEMPTS && isWanted(); i++) {
+    state.abortCleaning()
     if (yield* tryToPrepare(state, known, isWanted)) return
   }
 }
 
 /** Makes one attempt to prepare a truncation. Returns false if the log changed meanwhile. */
-function* tryToPrepare(state: LogState, known: Known, isWanted: () => boolean): Steps<boolean> {
+function* tryToPrepare(
+  state: LogState,
+  known: KnownFacts,
+  isWanted: () => boolean,
+): Steps<boolean> {
   const { local, logStartOffset, logEndOffset } = state
   if (known.offset >= logEndOffset) return true
   const { segments } = local
@@ -180,7 +188,7 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   if (segment === undefined) return
   const position = segment.translateOffsetAsKafka(offset)?.position ?? segment.size
   preparation.largest ??= yield* readLargestTimestamp(segment, { offset, position })
-  yield* segment.txnIndex.survey()
+  yield* segment.txnIndex.summarizeAll()
   if (offset <= logStartOffset || hasNoProducers(state)) return
   const snapshot = producerState.snapshotOffsets.findLast(
     (each) => each > logStartOffset && each <= offset,
@@ -223,7 +231,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   // Kafka looks for the largest timestamp that is left only if the segment has read its time index before.
   if (state.alwaysRebuilds) void local.segments.floor(offset)?.maxTimestampSoFar
   const lowestEnd = endBelow(local.segments.floor(offset), offset)
-  cut(state, { offset, lowestEnd }, producers, () => local.truncateTo(offset, largest))
+  applyTruncation(state, { offset, lowestEnd }, producers, () => local.truncateTo(offset, largest))
   rollIfEndingBelow(state, state.logStartOffset)
   return true
 }
@@ -235,7 +243,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
 function unshareNewEnd(state: LogState, offset: bigint): void {
   state.ensureWritable()
   // The cleaner may be reading the file that is replaced.
-  state.endCleaning()
+  state.abortCleaning()
   state.local.segments.floor(offset)?.unshare()
 }
 
@@ -244,7 +252,7 @@ function unshareNewEnd(state: LogState, offset: bigint): void {
  * lowest offset at which the log may end afterwards, or after a crash in between. `producers` is
  * the prepared producer state, if there is one.
  */
-function cut(
+function applyTruncation(
   state: LogState,
   { offset, lowestEnd }: { readonly offset: bigint; readonly lowestEnd: bigint },
   producers: ProducerState | undefined,
@@ -254,9 +262,9 @@ function cut(
   const hadNoProducers = state.alwaysRebuilds ? false : HAD_NO_PRODUCERS.get(local.logEnd)
   context.beforeTruncation?.(offset, lowestEnd)
   lowerStoredStart(state, lowestEnd)
-  state.endCleaning()
+  state.abortCleaning()
   state.writing(() => {
-    settle(state)
+    finishPendingSyncs(state)
     state.removeSnapshotsAbove(offset)
     state.proof.removeIndexes((base) => base >= lowestEnd)
     cutSegments()
@@ -278,9 +286,9 @@ export function truncateFullyAndStartAt(
 ): void {
   state.context.beforeTruncation?.(offset, 0n)
   lowerStoredStart(state, logStartOffset)
-  state.endCleaning()
+  state.abortCleaning()
   state.writing(() => {
-    settle(state)
+    finishPendingSyncs(state)
     state.removeSnapshotsAbove(-1n)
     state.proof.removeIndexes(() => true)
     state.local.truncateFullyAndStartAt(offset, state.logStartOffset)
@@ -305,7 +313,7 @@ function lowerStoredStart(state: LogState, endOffset: bigint): void {
  * Finishes the outstanding syncs on this thread, because a background sync no longer raises the
  * recovery point after a truncation.
  */
-function settle(state: LogState): void {
+function finishPendingSyncs(state: LogState): void {
   state.flusher?.settle()
   if (state.isFlushDue) flush(state)
   state.flushDueAt = undefined

@@ -114,8 +114,8 @@ function removedText(plannedLosses: readonly PlannedLoss[]): string[] {
     .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd === undefined)
     .map(({ dir, records }) => `${records} of ${basename(dir)}`)
   if (parts.length === 0) return []
-  const shown = shortList(parts, MAX_NAMED, (count) => `, others of ${count} partitions`)
-  return [`recovery would remove valid records that follow damage: ${shown}`]
+  const named = shortList(parts, MAX_NAMED, (count) => `, others of ${count} partitions`)
+  return [`recovery would remove valid records that follow damage: ${named}`]
 }
 
 function emptiedText(plannedLosses: readonly PlannedLoss[]): string[] {
@@ -133,9 +133,9 @@ function keptText(plannedLosses: readonly PlannedLoss[]): string[] {
     .filter((each) => each.takesKeptRecords)
     .map(({ dir }) => basename(dir))
   if (names.length === 0) return []
-  const shown = shortList(names, MAX_NAMED, (count) => `, ${count} more`)
+  const named = shortList(names, MAX_NAMED, (count) => `, ${count} more`)
   return [
-    `the cluster's configs would remove records of ${shown}, of which this mirror may have the only copy`,
+    `the cluster's configs would remove records of ${named}, of which this mirror may have the only copy`,
   ]
 }
 
@@ -143,8 +143,8 @@ function lostText(plannedLosses: readonly PlannedLoss[]): string[] {
   const all = plannedLosses.flatMap(({ lost = [] }) => lost)
   if (all.length === 0) return []
   const messages = all.map(({ message }) => message)
-  const shown = shortList(messages, MAX_NAMED, (count) => `; ${count} more ranges are lost`, '; ')
+  const named = shortList(messages, MAX_NAMED, (count) => `; ${count} more ranges are lost`, '; ')
   const count = all.reduce((sum, each) => sum + each.lastOffset - each.firstOffset + 1n, 0n)
   const records = count === 1n ? 'a record' : `up to ${count} records`
-  return [shown, `continuing would hide the loss of ${records}`]
+  return [named, `continuing would hide the loss of ${records}`]
 }

@@ -14,7 +14,7 @@ import { findNextBatch, hasRightCrc, searchBudget } from '../segments/batch-sear
 import { readingContext } from '../segments/context.ts'
 import { openEndWalk } from '../segments/end-walk.ts'
 import type { LogWalk } from '../segments/log-walk.ts'
-import { LossProof, type ProvenLoss, provingFilesIn } from '../segments/loss-proof.ts'
+import { LossProof, type ProvenLoss, lossEvidenceIn } from '../segments/loss-proof.ts'
 import type { UnreadableEnd } from '../segments/recovery.ts'
 import { LogSegment } from '../segments/segment.ts'
 
@@ -70,7 +70,7 @@ function findInLog(
     const segment = LogSegment.open(context, base)
     try {
       if (segment.size === 0) continue
-      const proof = (): LossProof => new LossProof(fs, dir, provingFilesIn(names))
+      const proof = (): LossProof => new LossProof(fs, dir, lossEvidenceIn(names))
       const end = { dir, segment, nextBase: bases[at - 1], proof, checksCrc }
       // The headers are quick to read, but only checksums prove which batch is at fault.
       const found = findInSegment(end, 'headers')
@@ -118,7 +118,7 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
       return `reach into the next segment, which begins at ${nextBase}`
     const isLastAfterGap = walk.position === walk.end && first > (next ?? first)
     const claim = { baseOffset: first, lastOffset: last, maxTimestamp: batch.maxTimestamp }
-    return isLastAfterGap && proof().isMovedUp(segment.baseOffset, claim, next ?? first)
+    return isLastAfterGap && proof().hasDamagedBaseOffset(segment.baseOffset, claim, next ?? first)
       ? 'contradict the producer snapshot at the log end'
       : undefined
   }

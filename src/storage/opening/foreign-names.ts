@@ -37,13 +37,13 @@ const NAMED_BY_OFFSET = [
  * Kafka: LogLoader.removeTempFilesAndCollectSwapFiles, LogLoader.loadSegmentFiles,
  * ProducerStateManager.listSnapshotFiles
  */
-export function foreignName(fs: FileSystem, dir: string): NotAPartitionError | undefined {
+export function foreignNameError(fs: FileSystem, dir: string): NotAPartitionError | undefined {
   for (const name of fs.list(dir)) {
     const reason = foreignNameReason(name)
     if (reason === undefined) continue
     const file = join(dir, name)
     if (fs.stat(file)?.isFile !== true) continue
-    const hint = isOfMacOs(name)
+    const hint = isAppleDoubleName(name)
       ? removeMacOsFilesHint(dir)
       : 'move the file out of the directory, and try again'
     return new NotAPartitionError(reason, { file, hint })
@@ -55,7 +55,7 @@ export function foreignName(fs: FileSystem, dir: string): NotAPartitionError | u
  * Whether a name is that of an AppleDouble file, in which macOS stores a file's metadata on disks
  * that cannot hold it.
  */
-export function isOfMacOs(name: string): boolean {
+export function isAppleDoubleName(name: string): boolean {
   return name.startsWith('._')
 }
 

@@ -9,13 +9,13 @@ import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
-  isInEmptyFolder,
+  isIgnoredInEmptyDir,
   isLeftByWriter,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
 } from '../files/names.ts'
-import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
-import { holdsSegments, isLogFolder } from './log-folders.ts'
+import { belongsToLogDir, isLogDir } from '../locks/data-root.ts'
+import { holdsSegments, isConfirmedLogWithSegments } from './log-folders.ts'
 
 /**
  * The reason why a directory cannot be a log. In a message, `reason` follows the directory's path.
@@ -35,18 +35,18 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   const dir = resolve(path)
   const hint = 'give the directory of one partition, such as data/orders-0'
   if (fs.exists(dir) && !isFolder(fs, dir)) return { reason: 'is not a directory', hint }
-  if (fs.exists(dir) && isDataRoot(fs, dir)) return { reason: 'is a log directory', hint }
+  if (fs.exists(dir) && isLogDir(fs, dir)) return { reason: 'is a log directory', hint }
   if (holdsSegments(fs, dir)) return undefined
-  const root = [dirname(dir), dirname(dirname(dir))].find((each) => isDataRoot(fs, each))
-  if (root !== undefined && !holdsProgramLogs(fs, root))
+  const logDir = [dirname(dir), dirname(dirname(dir))].find((each) => isLogDir(fs, each))
+  if (logDir !== undefined && !holdsProgramLogs(fs, logDir))
     return {
-      reason: `is not named topic-partition, as it must be in the log directory ${root}`,
+      reason: `is not named topic-partition, as it must be in the log directory ${logDir}`,
       hint,
     }
   if (parseFileName(basename(dir)) !== undefined || basename(dir) === META_PROPERTIES_NAME)
     return { reason: "is named like a file of Kafka's", hint }
   const parent = existingParent(fs, dir)
-  if (isLogFolder(fs, parent))
+  if (isConfirmedLogWithSegments(fs, parent))
     return {
       reason: `is inside the log ${parent}`,
       hint: 'give that log, or a directory outside it',
@@ -56,11 +56,11 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
     .list(dir)
     .filter(
       (name) =>
-        parseFileName(name) === undefined && !isLeftByWriter(name) && !isInEmptyFolder(name),
+        parseFileName(name) === undefined && !isLeftByWriter(name) && !isIgnoredInEmptyDir(name),
     )
   if (others.length === 0) return undefined
   const partition = others.find(
-    (name) => parsePartitionFolder(name) !== undefined && isFolder(fs, resolve(dir, name)),
+    (name) => parsePartitionDir(name) !== undefined && isFolder(fs, resolve(dir, name)),
   )
   if (partition !== undefined) return { reason: `holds partitions, such as ${partition}`, hint }
   return {
@@ -73,15 +73,15 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
  * Returns the names of the logs in a directory that are not named like partitions. An unreadable
  * entry such as `lost+found` is no log.
  */
-export function freeLogsIn(
+export function freelyNamedLogsIn(
   fs: FileSystem,
   dir: string,
   names: readonly string[] = ifIntact(() => fs.list(dir)) ?? [],
 ): string[] {
   return names.filter(
     (name) =>
-      parsePartitionFolder(name) === undefined &&
-      bestEffort(() => isLogFolder(fs, resolve(dir, name))) === true,
+      parsePartitionDir(name) === undefined &&
+      bestEffort(() => isConfirmedLogWithSegments(fs, resolve(dir, name))) === true,
   )
 }
 
@@ -90,8 +90,8 @@ export function freeLogsIn(
  * on the program's directory. Kafka does not start with such a directory anyway, so further free
  * names do no harm.
  */
-export function holdsProgramLogs(fs: FileSystem, root: string): boolean {
-  return freeLogsIn(fs, root).some((name) => !belongsToRoot(fs, root, name))
+export function holdsProgramLogs(fs: FileSystem, logDir: string): boolean {
+  return freelyNamedLogsIn(fs, logDir).some((name) => !belongsToLogDir(fs, logDir, name))
 }
 
 function existingParent(fs: FileSystem, dir: string): string {

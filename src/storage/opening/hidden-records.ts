@@ -9,7 +9,7 @@ import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
  * offset index does not belong to its segment. The next append would then overwrite the hidden
  * records.
  */
-export function hiddenRecords({
+export function hiddenRecordsError({
   segments,
   logEndOffset,
 }: CheckpointedLog): CorruptIndexError | undefined {

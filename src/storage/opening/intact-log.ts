@@ -71,7 +71,7 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
         !batch.isTransactional &&
         walk.isIntact(batch)
       if (findContiguousEnd(walk, base, isPlain) === undefined) return false
-      verifiedLogs.learn(path, walk.end, walk.end)
+      verifiedLogs.recordVerified(path, walk.end, walk.end)
       return true
     })
   })

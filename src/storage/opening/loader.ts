@@ -25,7 +25,7 @@ import { entriesOf } from '../files/file-operations.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'
-import { foreignName, isRegular } from './foreign-names.ts'
+import { foreignNameError, isRegular } from './foreign-names.ts'
 import type { LoadFinding, Permit } from './permit.ts'
 import { rebuildProducerState } from './producer-state-loader.ts'
 import { deleteSegments, splitOverflowedSegment } from '../segments/files.ts'
@@ -105,7 +105,7 @@ export class LogLoader {
    */
   *load(): Steps<LoadedOffsets> {
     const { context, segments, leaderEpochs, producerState, hadCleanShutdown } = this.#params
-    const foreign = foreignName(context.fs, context.dir)
+    const foreign = foreignNameError(context.fs, context.dir)
     if (foreign !== undefined) throw foreign
     this.#finishSwap(this.#removeTemporaryFiles())
     yield* this.#retryOnOffsetOverflow(() => {
@@ -344,7 +344,7 @@ export class LogLoader {
       lastOffset: synced?.endOffset ?? segment.baseOffset,
       reloadFromCleanShutdown: false,
     })
-    if (this.#isWalked(segment, producerState)) {
+    if (this.#skipsSecondRecovery(segment, producerState)) {
       yield* producerState.takeSnapshotInSteps()
       return 0
     }
@@ -373,7 +373,7 @@ export class LogLoader {
    * Whether a segment was already recovered while it was loaded, and a second recovery would change
    * nothing. If so, it only advances `producerState` to the segment's end offset.
    */
-  #isWalked(segment: LogSegment, producerState: ProducerState): boolean {
+  #skipsSecondRecovery(segment: LogSegment, producerState: ProducerState): boolean {
     if (!this.#recovered.has(segment)) return false
     const { context, leaderEpochs } = this.#params
     const plain = context.verifiedLogs?.plain(segment.logPath, segment.size)

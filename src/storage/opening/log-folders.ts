@@ -18,14 +18,14 @@ import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   OWN_CHECKPOINT_NAME,
   parseFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   PARTITION_METADATA_NAME,
 } from '../files/names.ts'
-import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+import { logDirOf, isLogDir } from '../locks/data-root.ts'
 import { mayBeBatch } from '../segments/batch-search.ts'
 
 function hasPartitionName(dir: string): boolean {
-  return parsePartitionFolder(basename(resolve(dir))) !== undefined
+  return parsePartitionDir(basename(resolve(dir))) !== undefined
 }
 
 /**
@@ -73,7 +73,7 @@ export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
  * Whether a directory has a segment, and a partition's name or leader epochs. It is then a log, and
  * not only a place to which segments were copied.
  */
-export function isLogFolder(fs: FileSystem, dir: string): boolean {
+export function isConfirmedLogWithSegments(fs: FileSystem, dir: string): boolean {
   return isFolder(fs, dir) && isConfirmedLog(fs, dir) && holdsSegments(fs, dir)
 }
 
@@ -82,7 +82,7 @@ export function isLogFolder(fs: FileSystem, dir: string): boolean {
  * then a partition even if it has lost its segments.
  */
 export function isKeptAsPartition(fs: FileSystem, dir: string): boolean {
-  return hasLeaderEpochs(fs, dir) || (hasPartitionName(dir) && dataRootOf(fs, dir) !== undefined)
+  return hasLeaderEpochs(fs, dir) || (hasPartitionName(dir) && logDirOf(fs, dir) !== undefined)
 }
 
 /**
@@ -90,12 +90,12 @@ export function isKeptAsPartition(fs: FileSystem, dir: string): boolean {
  * log, whatever their batches claim.
  * @param place.logDir the log directory that the directory belongs to, if any
  */
-export function isOfWriter(place: {
+export function isWriterMadeLog(place: {
   readonly fs: FileSystem
   readonly dir: string
-  readonly root: string | undefined
+  readonly logDir: string | undefined
 }): boolean {
-  return place.root !== undefined || hasLeaderEpochs(place.fs, place.dir)
+  return place.logDir !== undefined || hasLeaderEpochs(place.fs, place.dir)
 }
 
 /**
@@ -104,7 +104,7 @@ export function isOfWriter(place: {
  */
 export function hasWriterFiles(fs: FileSystem, dir: string): boolean {
   const kept = [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, OWN_CHECKPOINT_NAME]
-  return dataRootOf(fs, dir) !== undefined || namesIn(fs, dir).some((name) => kept.includes(name))
+  return logDirOf(fs, dir) !== undefined || namesIn(fs, dir).some((name) => kept.includes(name))
 }
 
 /**
@@ -114,8 +114,7 @@ export function hasWriterFiles(fs: FileSystem, dir: string): boolean {
 export function isNamedPartition(fs: FileSystem, dir: string): boolean {
   return (
     hasPartitionName(dir) &&
-    (dataRootOf(fs, dir) !== undefined ||
-      namesIn(fs, dir).some((name) => /^\d{20}\.log/.test(name)))
+    (logDirOf(fs, dir) !== undefined || namesIn(fs, dir).some((name) => /^\d{20}\.log/.test(name)))
   )
 }
 
@@ -130,7 +129,7 @@ export function isPartitionByTwoFacts(
 ): boolean {
   const isNamed = hasPartitionName(dir)
   if (ifIntact(() => hasLeaderEpochs(fs, dir)) === true) return isNamed || hasSegment(dir)
-  return isNamed && (isDataRoot(fs, join(dir, '..')) || hasSegment(dir))
+  return isNamed && (isLogDir(fs, join(dir, '..')) || hasSegment(dir))
 }
 
 function namesIn(fs: FileSystem, dir: string): readonly string[] {

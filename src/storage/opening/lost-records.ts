@@ -42,7 +42,10 @@ export interface LostRecords {
 export function lostRecords(
   fs: FileSystem,
   findings: readonly LoadFinding[],
-  { heldBelow, logStartOffset }: { readonly heldBelow: bigint; readonly logStartOffset: bigint },
+  {
+    snapshotEndOffset,
+    logStartOffset,
+  }: { readonly snapshotEndOffset: bigint; readonly logStartOffset: bigint },
 ): LostRecords {
   const sources = findings
     .filter(({ isLoss, file }) => isLoss !== true && file.endsWith(LOG_SUFFIX))
@@ -55,7 +58,7 @@ export function lostRecords(
     const swap = `${file}${SWAP_SUFFIX}`
     return fs.exists(swap)
       ? lostByCompaction(fs, { swap, position, sources, logStartOffset })
-      : intactRecords(fs, file, { start: position, from: heldBelow, logStartOffset })
+      : intactRecords(fs, file, { start: position, from: snapshotEndOffset, logStartOffset })
   })
   const endOffset = found.reduce<bigint | undefined>(
     (max, { end }) => (end === undefined ? max : highest(end, max)),

@@ -21,7 +21,7 @@ import {
   PARTITION_LOCK_NAME,
   PARTITION_METADATA_NAME,
   offsetOfFileName,
-  parsePartitionFolder,
+  parsePartitionDir,
   TXN_INDEX_SUFFIX,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
@@ -45,7 +45,7 @@ import { PartitionLock } from '../locks/partition-lock.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { ProducerState } from '../producers/state.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
-import { LossProof, provingFilesIn } from '../segments/loss-proof.ts'
+import { LossProof, lossEvidenceIn } from '../segments/loss-proof.ts'
 import { LogSegments } from '../segments/segments.ts'
 import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
@@ -77,11 +77,11 @@ export interface OpenedLog {
   readonly findings: readonly LoadFinding[]
   readonly topicId: string | undefined
   /** Whether the last writer has closed the log, and opening it has changed nothing. */
-  readonly isAsClosed: boolean
+  readonly isUnchangedSinceClose: boolean
 }
 
 /** Opens a partition directory for `Log.open`. If that fails, no file stays open. */
-export function* openLog(dir: string, options: LoadOptions): Steps<OpenedLog> {
+export function* openPartitionDir(dir: string, options: LoadOptions): Steps<OpenedLog> {
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
   let opened: OpenedLog | undefined
   try {
@@ -117,7 +117,7 @@ function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedL
     verifiedLogs: options.verifiedLogs ?? (readOnly ? undefined : new VerifiedLogs()),
   }
   // A copy such as orders-0.orig is a partition by its content.
-  if (!readOnly && parsePartitionFolder(basename(dir)) === undefined && !holdsSegments(fs, dir)) {
+  if (!readOnly && parsePartitionDir(basename(dir)) === undefined && !holdsSegments(fs, dir)) {
     const refusal = freeNameRefusal(fs, dir)
     if (refusal !== undefined)
       throw new NotAPartitionError(`${dir} ${refusal.reason}`, { file: dir, hint: refusal.hint })
@@ -129,7 +129,7 @@ function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedL
   if (stat === undefined) {
     // As in Kafka, a broker does not sync the new directory's name. Its next checkpoint syncs the
     // log directory.
-    if (options.rootIsLocked === true) fs.makeDirectory(dir)
+    if (options.isLogDirLocked === true) fs.makeDirectory(dir)
     else makeDurableDirectory(fs, dir)
   }
   return options.readOnly === true
@@ -175,7 +175,7 @@ function* openForWriting(
   const { fs, dir } = context
   // An existing lock file is acquired even under the log directory's lock. It belongs to a writer
   // that did not know of the log directory, or to a dead one.
-  const needsLock = options.rootIsLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
+  const needsLock = options.isLogDirLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
   try {
@@ -209,10 +209,10 @@ function* openForWriting(
     const state = { leaderEpochs, producerState, producerStateIsLoaded: true }
     // An empty log may have just got its files, whose names are not synced yet. A broker syncs them
     // together with `partition.metadata`.
-    const mayBeNew = loaded.logEndOffset === 0n && options.rootIsLocked !== true
-    const isAsClosed = hadCleanShutdown && loaded.findings.length === 0 && !mayBeNew
+    const mayBeNew = loaded.logEndOffset === 0n && options.isLogDirLocked !== true
+    const isUnchangedSinceClose = hadCleanShutdown && loaded.findings.length === 0 && !mayBeNew
     const proof = new LossProof(fs, dir, { lostSegments: options.lostSegments ?? [] })
-    return { context, segments, ...state, lock, proof, ...loaded, topicId, isAsClosed }
+    return { context, segments, ...state, lock, proof, ...loaded, topicId, isUnchangedSinceClose }
   } catch (error) {
     lock?.abandon()
     throw error
@@ -249,7 +249,7 @@ function recoveryOf(
  */
 function acknowledgesSyncs({ config }: SegmentContext, options: LogOptions): boolean {
   const isBroker = options.backgroundSync !== undefined
-  return options.rootIsLocked === true && (!isBroker || config.flushMessages < MAX_INT64)
+  return options.isLogDirLocked === true && (!isBroker || config.flushMessages < MAX_INT64)
 }
 
 /**
@@ -353,14 +353,14 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
     producerState: newProducerState(context, options),
     producerStateIsLoaded: false,
     lock: undefined,
-    proof: new LossProof(fs, dir, provingFilesIn(names, checkpoint)),
+    proof: new LossProof(fs, dir, lossEvidenceIn(names, checkpoint)),
     logStartOffset:
       options.isTiered === true || checkpoint > first.baseOffset ? checkpoint : first.baseOffset,
     recoveryPoint: options.recoveryPoint ?? 0n,
     logEndOffset,
     logEndPosition: lastBatch === undefined ? 0 : lastBatch.position + lastBatch.sizeInBytes,
     findings: [],
-    isAsClosed: false,
+    isUnchangedSinceClose: false,
     topicId: topicIdIn(fs, dir),
   }
 }

@@ -68,7 +68,7 @@ export const LOG_OPTION_TYPES: OptionTypes<LogOptions> = {
     accepts: (value) => BIGINT.accepts(value) || FUNCTION.accepts(value),
   }),
   random: internal(FUNCTION),
-  rootIsLocked: internal(BOOLEAN),
+  isLogDirLocked: internal(BOOLEAN),
   syncedPart: internal(OBJECT),
   updateLogStart: internal(FUNCTION),
   usesUntrimmedIndexes: internal(BOOLEAN),

@@ -8,9 +8,9 @@ import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { SWAP_SUFFIX } from '../files/names.ts'
 import { eventAfter } from '../segments/log-walk.ts'
-import { LossProof, type ProvenLoss, provingFilesIn } from '../segments/loss-proof.ts'
+import { LossProof, type ProvenLoss, lossEvidenceIn } from '../segments/loss-proof.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { hiddenRecords } from './hidden-records.ts'
+import { hiddenRecordsError } from './hidden-records.ts'
 
 /**
  * Returns the lost offsets whose proof would vanish if the log were opened for writing. The loader
@@ -27,9 +27,9 @@ export function findLostOffsets(
   names: readonly string[],
 ): ProvenLoss[] {
   const { dir, segments, logStartOffset, recoveryPoint } = tried
-  const hidden = hiddenRecords(tried)
+  const hidden = hiddenRecordsError(tried)
   if (hidden !== undefined) throw hidden
-  const files = provingFilesIn(names)
+  const files = lossEvidenceIn(names)
   const proof = new LossProof(fs, dir, files)
   // Whole segments that are lost are left out here. Their indexes stay, so opening the log does not
   // hide their loss.

@@ -99,14 +99,14 @@ function* replaySegment(
   if (segment.isReadOnly) yield* segment.approach(startOffset)
   const { untrimmedEnd } = segment
   const start = segment.translateOffsetAsKafka(startOffset)
-  if (start === undefined) return untrimmedEnd && falseHeader(segment)
+  if (start === undefined) return untrimmedEnd && damagedHeaderError(segment)
   let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()
   let completed: CompletedTxn[] = []
   using scanner = segment.scanner({ start: start.position, end, read: 'headers' })
   let count = 0
   const isStepOver = (): boolean => ++count % BATCHES_PER_STEP === 0
-  function* takeOver(): Steps<void> {
+  function* applyCollected(): Steps<void> {
     for (const [, info] of infos.entries()) {
       yield* producerState.updateInSteps(info)
       if (isStepOver()) yield
@@ -120,11 +120,11 @@ function* replaySegment(
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (isStepOver()) yield
       if (untrimmedEnd !== undefined && (batch.magic < 0 || batch.magic > MAGIC_VALUE_V2))
-        throw falseHeader(segment)
+        throw damagedHeaderError(segment)
       if (!batch.hasProducerId) continue
       if (infos.size >= MANY_PRODUCERS) {
-        yield* takeOver()
-        yield* producerState.shedExpired()
+        yield* applyCollected()
+        yield* producerState.removeExpiredIfMany()
         infos = new JavaLongHashMap()
         completed = []
       }
@@ -140,12 +140,12 @@ function* replaySegment(
       // segment may have millions.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
-    if (scanner.position < (untrimmedEnd?.position ?? 0)) damage = falseHeader(segment)
+    if (scanner.position < (untrimmedEnd?.position ?? 0)) damage = damagedHeaderError(segment)
   } catch (error) {
     if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
     damage = error
   }
-  yield* takeOver()
+  yield* applyCollected()
   return damage
 }
 
@@ -154,6 +154,6 @@ function* replaySegment(
  * takes a false size for a torn tail. A log end that was found through an untrimmed index may lie
  * beyond either.
  */
-function falseHeader({ logPath: file }: LogSegment): CorruptBatchError {
+function damagedHeaderError({ logPath: file }: LogSegment): CorruptBatchError {
   return new CorruptBatchError('the batches end before the last entry of the index', { file })
 }

@@ -6,7 +6,7 @@ import { CLEANED_SUFFIX, LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../fi
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 
 /** The offsets that `.swap` segments cover, from `from` up to but excluding `to`. */
-export interface OffsetRange {
+export interface SwappedRange {
   readonly from: bigint
   readonly to: bigint
 }
@@ -36,7 +36,7 @@ export function finishedSwaps(names: readonly string[]): readonly string[] {
 export function offsetsOfSwaps(
   context: SegmentContext,
   swaps: readonly string[],
-): OffsetRange | undefined {
+): SwappedRange | undefined {
   let from: bigint | undefined
   let to: bigint | undefined
   for (const name of swaps) {

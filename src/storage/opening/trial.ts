@@ -67,7 +67,7 @@ export interface LossEvidence {
   /** Returns the offsets that are lost already, given the logs as the trial has left them. */
   readonly lostOffsets: (logs: readonly TriedLog[]) => readonly Pick<PlannedLoss, 'dir' | 'lost'>[]
   /** The offset below which a snapshot holds the records, so that removing them is no loss. */
-  readonly heldBelow?: bigint | undefined
+  readonly snapshotEndOffset?: bigint | undefined
   /**
    * Whether the user has asked for all that the loader removes, so that no removed record counts as
    * a loss.
@@ -105,7 +105,7 @@ export class Trial implements Permitted<OverlayFileSystem> {
   readonly permit: Permit = new Permit(
     'any',
     (dir) => this.#damagedEndOf(dir),
-    (log) => this.#note(log),
+    (log) => this.#recordLoad(log),
   )
   readonly #below: FileSystem
   readonly #endCheck: EndCheck
@@ -132,7 +132,7 @@ export class Trial implements Permitted<OverlayFileSystem> {
    * Records a load. The findings add up, because a log that does not look closed is loaded a second
    * time, and both loads may cut it.
    */
-  #note({ dir, loadFindings, logStartOffset, logEndOffset }: LoadedLog): void {
+  #recordLoad({ dir, loadFindings, logStartOffset, logEndOffset }: LoadedLog): void {
     const path = resolve(dir)
     const all = [...(this.#loads.get(path)?.loadFindings ?? []), ...loadFindings]
     this.#loads.set(path, { loadFindings: all, logStartOffset, logEndOffset })
@@ -143,12 +143,12 @@ export class Trial implements Permitted<OverlayFileSystem> {
    * before the disk changes.
    */
   judge(evidence: LossEvidence): TrialResult {
-    const { heldBelow = 0n, isCutWanted } = evidence
+    const { snapshotEndOffset = 0n, isCutWanted } = evidence
     const logs = Array.from(this.#loads, ([dir, { loadFindings, ...offsets }]): TriedLog => {
-      const unnamed = isCutWanted === true ? [] : loadFindings
+      const unwanted = isCutWanted === true ? [] : loadFindings
       const cuts = loadFindings.filter(({ isLoss }) => isLoss === true)
       const { logStartOffset } = offsets
-      const removed = lostRecords(this.#below, unnamed, { heldBelow, logStartOffset })
+      const removed = lostRecords(this.#below, unwanted, { snapshotEndOffset, logStartOffset })
       const damagedEnd = this.#ends.get(dir)
       // If recovery has cut the log at earlier damage, the last batch is one of many that go, and
       // is not reported by itself.

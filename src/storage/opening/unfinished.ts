@@ -24,33 +24,33 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
-import { isPlain } from '../../base/text/options.ts'
+import { isPlainObject } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { originOf } from '../files/mounts.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
-import { isDataRoot } from '../locks/data-root.ts'
+import { parsePartitionDir, UNFINISHED_NAME } from '../files/names.ts'
+import { isLogDir } from '../locks/data-root.ts'
 
-const COPY_LIST = /^partitions-\d+\.json$/
-export const APPEND_FOLDER: RegExp = /^append\.\d+$/
-export const APPEND_LIST_NAME = 'partitions.ndjson'
+const COPY_JOURNAL_NAME = /^partitions-\d+\.json$/
+export const APPEND_DIR: RegExp = /^append\.\d+$/
+export const APPEND_JOURNAL_NAME = 'partitions.ndjson'
 export const APPEND_BATCHES_NAME = 'batches'
 /**
  * The name that stands, in the journal of an append, for the directory that holds the
  * `kafkats-unfinished`.
  */
-export const ITSELF = '.'
-const MAX_LIST_BYTES = 256 * 1024 * 1024
+export const OWN_DIR_ENTRY = '.'
+const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
 
 /**
  * The paths of the journals of the commands that run in this thread. They are skipped, so that a
  * command does not refuse its own work.
  */
-export const OWN_LISTS: Set<string> = new Set()
+export const OWN_JOURNALS: Set<string> = new Set()
 
 /** The journal of a command that has not finished. */
-export interface UnfinishedWork {
+export interface RollbackJournal {
   /**
    * A copy records the directories that it creates. An append also records the existing logs that
    * it continues.
@@ -72,13 +72,14 @@ export interface UnfinishedWork {
 }
 
 /** Returns the journals in the `kafkats-unfinished` of a directory, except those of this thread. */
-export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
-  const holder = join(dir, UNFINISHED_NAME)
-  const names = ifIntact(() => (isFolder(fs, holder) ? fs.list(holder) : [])) ?? []
-  return names.flatMap((name): UnfinishedWork[] => {
-    const isAppend = APPEND_FOLDER.test(name)
-    const path = join(holder, name, isAppend ? APPEND_LIST_NAME : '')
-    if (OWN_LISTS.has(path) || !(isAppend ? fs.exists(path) : COPY_LIST.test(name))) return []
+export function journalsIn(fs: FileSystem, dir: string): readonly RollbackJournal[] {
+  const unfinishedDir = join(dir, UNFINISHED_NAME)
+  const names = ifIntact(() => (isFolder(fs, unfinishedDir) ? fs.list(unfinishedDir) : [])) ?? []
+  return names.flatMap((name): RollbackJournal[] => {
+    const isAppend = APPEND_DIR.test(name)
+    const path = join(unfinishedDir, name, isAppend ? APPEND_JOURNAL_NAME : '')
+    if (OWN_JOURNALS.has(path) || !(isAppend ? fs.exists(path) : COPY_JOURNAL_NAME.test(name)))
+      return []
     const lines = readLines(fs, path)
     if (!isAppend) return [{ kind: 'copy', dir, path, partitions: lines[0] ?? {} }]
     const command = lines.shift()?.['command']
@@ -93,11 +94,11 @@ export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWo
  * neither does a journal that has just been removed.
  */
 function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknown>>[] {
-  const text = ifIntact(() => fs.readFile(path, MAX_LIST_BYTES).toString()) ?? ''
+  const text = ifIntact(() => fs.readFile(path, MAX_JOURNAL_BYTES).toString()) ?? ''
   return text.split('\n').map((line) => {
     try {
-      const list: unknown = JSON.parse(line)
-      return isPlain(list) ? list : {}
+      const parsed: unknown = JSON.parse(line)
+      return isPlainObject(parsed) ? parsed : {}
     } catch {
       return {}
     }
@@ -105,38 +106,38 @@ function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknow
 }
 
 /** Whether a journal has an entry for a partition directory. */
-export function isListedIn({ partitions }: UnfinishedWork, dir: string): boolean {
+export function isInJournal({ partitions }: RollbackJournal, dir: string): boolean {
   return Object.hasOwn(partitions, basename(dir))
 }
 
 /** Returns the journals that concern a directory: those in it, and those beside it that name it. */
-export function unfinishedAt(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
-  const beside = unfinishedIn(fs, dirname(dir)).filter((each) => isListedIn(each, dir))
-  return [...unfinishedIn(fs, dir), ...beside]
+export function journalsConcerning(fs: FileSystem, dir: string): readonly RollbackJournal[] {
+  const beside = journalsIn(fs, dirname(dir)).filter((each) => isInJournal(each, dir))
+  return [...journalsIn(fs, dir), ...beside]
 }
 
 /**
  * Returns the journals inside the partition directories among `names`, which are entries of `dir`.
  * Outside a log directory, an existing partition can hold its own journal.
  */
-export function unfinishedAmong(
+export function journalsInPartitions(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
-): readonly UnfinishedWork[] {
+): readonly RollbackJournal[] {
   // An error is ignored here, so that a partition directory that cannot be entered fails only the
   // commands that need its records.
-  const hasLists = (name: string): boolean =>
-    parsePartitionFolder(name) !== undefined &&
+  const hasJournals = (name: string): boolean =>
+    parsePartitionDir(name) !== undefined &&
     bestEffort(() => fs.exists(join(dir, name, UNFINISHED_NAME))) === true
-  return names.filter(hasLists).flatMap((name) => unfinishedIn(fs, join(dir, name)))
+  return names.filter(hasJournals).flatMap((name) => journalsIn(fs, join(dir, name)))
 }
 
 /**
  * Returns true for a journal that does not concern a reader, because the reader has chosen other
  * topics.
  */
-export type OtherWork = (work: UnfinishedWork) => boolean
+export type UnrelatedJournalTest = (journal: RollbackJournal) => boolean
 
 /**
  * Throws NotAPartitionError for a partition that a journal names, and for a directory that holds a
@@ -144,14 +145,14 @@ export type OtherWork = (work: UnfinishedWork) => boolean
  */
 export function refuseUnfinished(
   fs: FileSystem,
-  shown: string,
-  dir = resolve(shown),
-  isOther?: OtherWork,
+  displayPath: string,
+  dir = resolve(displayPath),
+  isUnrelated?: UnrelatedJournalTest,
 ): void {
   // A bucket is not checked: no command writes there, and each check would be a request.
   if (originOf(fs, dir).isOverNetwork) return
-  const work = unfinishedAt(fs, dir).find((each) => isOther?.(each) !== true)
-  if (work !== undefined) throw unfinishedError(fs, shown, work)
+  const journal = journalsConcerning(fs, dir).find((each) => isUnrelated?.(each) !== true)
+  if (journal !== undefined) throw unfinishedError(fs, displayPath, journal)
 }
 
 /**
@@ -160,48 +161,50 @@ export function refuseUnfinished(
  */
 export function refuseUnfinishedAmong(
   fs: FileSystem,
-  { dir, shown }: { readonly dir: string; readonly shown: string },
+  { dir, displayPath }: { readonly dir: string; readonly displayPath: string },
   names: readonly string[],
-  isOther?: OtherWork,
+  isUnrelated?: UnrelatedJournalTest,
 ): void {
   if (originOf(fs, dir).isOverNetwork) return
-  const work = unfinishedAmong(fs, dir, names).find((each) => isOther?.(each) !== true)
-  if (work !== undefined) throw unfinishedError(fs, shown, work)
+  const journal = journalsInPartitions(fs, dir, names).find((each) => isUnrelated?.(each) !== true)
+  if (journal !== undefined) throw unfinishedError(fs, displayPath, journal)
 }
 
 /**
  * Returns the topics of the partitions that a journal names. A log that is not named
  * `topic-partition` is its own topic.
  */
-export function topicsOfWork({ dir, partitions }: UnfinishedWork): readonly string[] {
-  const names = Object.keys(partitions).map((name) => (name === ITSELF ? basename(dir) : name))
-  return names.map((name) => parsePartitionFolder(name)?.topic ?? name)
+export function topicsOfJournal({ dir, partitions }: RollbackJournal): readonly string[] {
+  const names = Object.keys(partitions).map((name) =>
+    name === OWN_DIR_ENTRY ? basename(dir) : name,
+  )
+  return names.map((name) => parsePartitionDir(name)?.topic ?? name)
 }
 
 /**
  * Applies {@link refuseUnfinished} and {@link refuseUnfinishedAmong} to a directory that is opened
  * as a log directory.
  */
-export function refuseUnfinishedRoot(fs: FileSystem, shown: string): void {
-  const dir = resolve(shown)
-  refuseUnfinished(fs, shown, dir)
-  if (isFolder(fs, dir) && !isDataRoot(fs, dir))
-    refuseUnfinishedAmong(fs, { dir, shown }, fs.list(dir))
+export function refuseUnfinishedLogDir(fs: FileSystem, displayPath: string): void {
+  const dir = resolve(displayPath)
+  refuseUnfinished(fs, displayPath, dir)
+  if (isFolder(fs, dir) && !isLogDir(fs, dir))
+    refuseUnfinishedAmong(fs, { dir, displayPath }, fs.list(dir))
 }
 
 export function unfinishedError(
   fs: FileSystem,
-  shown: string,
-  work: UnfinishedWork,
+  displayPath: string,
+  journal: RollbackJournal,
 ): NotAPartitionError {
-  return new NotAPartitionError(`${nameOfWork(work)} in ${shown} is unfinished`, {
-    file: shown,
-    hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(shown)} --take-back" removes what it has written; ${keepingHint(fs, work)}`,
+  return new NotAPartitionError(`${describeJournal(journal)} in ${displayPath} is unfinished`, {
+    file: displayPath,
+    hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(displayPath)} --take-back" removes what it has written; ${hintToKeepWork(fs, journal)}`,
   })
 }
 
 /** Returns the words with which a message names the command of a journal. */
-export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string {
+export function describeJournal({ kind, command = 'import' }: RollbackJournal): string {
   return kind === 'copy' ? 'the copy' : `"${command}"`
 }
 
@@ -209,9 +212,9 @@ export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string
  * Returns the hint that says which path to remove in order to keep the unfinished work. It names
  * the whole `kafkats-unfinished` if that has nothing else, because an empty one stops Kafka too.
  */
-export function keepingHint(fs: FileSystem, { kind, dir, path }: UnfinishedWork): string {
-  const holder = join(dir, UNFINISHED_NAME)
+export function hintToKeepWork(fs: FileSystem, { kind, dir, path }: RollbackJournal): string {
+  const unfinishedDir = join(dir, UNFINISHED_NAME)
   const own = kind === 'copy' ? path : dirname(path)
-  const isAlone = bestEffort(() => fs.list(holder).length) === 1
-  return `to keep the records as they are, remove ${isAlone ? holder : own}`
+  const isAlone = bestEffort(() => fs.list(unfinishedDir).length) === 1
+  return `to keep the records as they are, remove ${isAlone ? unfinishedDir : own}`
 }

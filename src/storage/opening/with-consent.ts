@@ -9,7 +9,7 @@ import { LossNotAcceptedError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import { provingFilesIn } from '../segments/loss-proof.ts'
+import { lossEvidenceIn } from '../segments/loss-proof.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
 import { type ConsentHint, permitFor, permitForAnyLoss, permitWithoutCuts } from './consent.ts'
 import { type EndCheck, findDamagedEnd } from './damaged-end.ts'
@@ -111,7 +111,7 @@ function* tryOpening(
           ? []
           : [{ dir, lost: findLostOffsets(fs, log, names) }],
     })
-    const proven = provingFilesIn(names ?? [], options.logStartOffset).lostSegments
+    const proven = lossEvidenceIn(names ?? [], options.logStartOffset).lostSegments
     return { result, lostSegments: proven.filter((base) => base < log.logEndOffset) }
   } finally {
     log.abandon()

@@ -68,7 +68,7 @@ export function checkProducers(
   let producers: JavaLongHashMap<ProducerAppendInfo> | undefined
   const completed: CompletedTxn[] = []
   // Most appends have one batch, and so one producer, which needs no ordered map.
-  const isAlone = batches.length === 1
+  const isSingleBatch = batches.length === 1
   for (const batch of batches) {
     if (!batch.hasProducerId) continue
     const { producerId } = batch
@@ -90,11 +90,11 @@ export function checkProducers(
     let info = producers?.get(producerId)
     if (info === undefined) {
       info = known.prepareUpdate(producerId, origin)
-      if (!isAlone) (producers ??= new JavaLongHashMap()).put(producerId, info)
+      if (!isSingleBatch) (producers ??= new JavaLongHashMap()).put(producerId, info)
     }
     const txn = info.append(batch, transactionVersion)
     if (txn !== undefined) completed.push(txn)
-    if (isAlone) return { producers: [info], completed }
+    if (isSingleBatch) return { producers: [info], completed }
   }
   if (producers === undefined) return NOTHING
   return { producers: Array.from(producers.entries(), ([, info]) => info), completed }

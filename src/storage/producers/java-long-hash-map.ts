@@ -20,7 +20,7 @@ const TREEIFY_THRESHOLD = 8
  * The most keys in one `Map` of `#overflow`. V8 grows a `Map` in a single step, which took 50 ms
  * for 260,000 keys.
  */
-const FAR_KEYS = 32_768
+const MAX_KEYS_PER_OVERFLOW_MAP = 32_768
 
 /**
  * A map from int64 to anything that iterates in the order of Java's `HashMap<Long, V>` with the same history of puts
@@ -38,7 +38,7 @@ export class JavaLongHashMap<V> {
    * An index that holds at least the nodes beyond the first eight of their buckets. It keeps
    * lookups fast if a client chooses ids that all fall into the same bucket.
    */
-  #far: Map<string, Node<V>>[] | undefined
+  #overflow: Map<string, Node<V>>[] | undefined
   #size = 0
 
   get size(): number {
@@ -65,14 +65,14 @@ export class JavaLongHashMap<V> {
   #find(key: bigint, hash: number): Node<V> | undefined {
     let node = this.#table[hash & (this.#table.length - 1)]
     for (let depth = 0; node !== undefined && node.key !== key; depth++) {
-      if (depth === TREEIFY_THRESHOLD) return this.#findFar(int64Key(key))
+      if (depth === TREEIFY_THRESHOLD) return this.#findInOverflow(int64Key(key))
       node = node.next
     }
     return node
   }
 
-  #findFar(name: string): Node<V> | undefined {
-    return this.#far?.find((each) => each.has(name))?.get(name)
+  #findInOverflow(name: string): Node<V> | undefined {
+    return this.#overflow?.find((each) => each.has(name))?.get(name)
   }
 
   /** Sets the value of a key. An existing key keeps its place in the order. */
@@ -85,12 +85,13 @@ export class JavaLongHashMap<V> {
     }
     if (this.#table.length === 0) this.#table = emptyTable(INITIAL_CAPACITY)
     const node: Node<V> = { key, hash, value, next: undefined, before: undefined }
-    const isFar = hasMany(this.#table[hash & (this.#table.length - 1)])
+    const isOverflow = isBucketLong(this.#table[hash & (this.#table.length - 1)])
     append(this.#table, node)
-    if (isFar) {
-      let far = this.#far?.find(({ size }) => size < FAR_KEYS)
-      if (far === undefined) (this.#far ??= []).push((far = new Map<string, Node<V>>()))
-      far.set(int64Key(key), node)
+    if (isOverflow) {
+      let overflow = this.#overflow?.find(({ size }) => size < MAX_KEYS_PER_OVERFLOW_MAP)
+      if (overflow === undefined)
+        (this.#overflow ??= []).push((overflow = new Map<string, Node<V>>()))
+      overflow.set(int64Key(key), node)
       if (this.#table.length < MIN_TREEIFY_CAPACITY) this.#grow()
     }
     this.#size++
@@ -122,9 +123,9 @@ export class JavaLongHashMap<V> {
     else before.next = next
     const after = next ?? first
     after.before = before
-    if (this.#far !== undefined) {
+    if (this.#overflow !== undefined) {
       const name = int64Key(key)
-      for (const each of this.#far) each.delete(name)
+      for (const each of this.#overflow) each.delete(name)
     }
     this.#size--
     return true
@@ -133,7 +134,7 @@ export class JavaLongHashMap<V> {
   /** Removes all keys; the capacity stays. */
   clear(): void {
     this.#table.fill(undefined)
-    this.#far = undefined
+    this.#overflow = undefined
     this.#size = 0
   }
 
@@ -175,7 +176,7 @@ function append<V>(table: Table<V>, node: Node<V>): void {
 }
 
 /** Whether a bucket has eight keys or more. */
-function hasMany<V>(first: Node<V> | undefined): boolean {
+function isBucketLong<V>(first: Node<V> | undefined): boolean {
   let node = first
   for (let i = 1; i < TREEIFY_THRESHOLD; i++) node = node?.next
   return node !== undefined

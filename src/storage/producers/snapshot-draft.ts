@@ -9,7 +9,7 @@ import {
 import type { ProducerStateEntry } from './state-entry.ts'
 
 /** The number of consecutive buckets of the producer map that form one page. */
-const BUCKETS_A_PAGE = 2048
+const BUCKETS_PER_PAGE = 2048
 
 interface Page {
   /** The page's encoded entries. It is undefined while the page is being encoded. */
@@ -45,12 +45,13 @@ export class SnapshotDraft {
 
   /** Whether {@link encode} has nothing to do. */
   get isComplete(): boolean {
-    return this.#current().every((page) => page?.pieces !== undefined)
+    return this.#currentPages().every((page) => page?.pieces !== undefined)
   }
 
   /** Invalidates the page of a producer that was added, changed or removed. */
   changed(producerId: bigint): void {
-    this.#current()[Math.floor(this.#producers.bucketOf(producerId) / BUCKETS_A_PAGE)] = undefined
+    this.#currentPages()[Math.floor(this.#producers.bucketOf(producerId) / BUCKETS_PER_PAGE)] =
+      undefined
   }
 
   /**
@@ -67,12 +68,15 @@ export class SnapshotDraft {
    */
   *encode(): Generator<void, void, void> {
     let count = 0
-    for (let i = 0; i < this.#current().length; i++) {
+    for (let i = 0; i < this.#currentPages().length; i++) {
       if (this.#pages[i]?.pieces !== undefined) continue
       const page: Page = (this.#pages[i] = {})
       const pieces: Buffer[] = []
       const entries: ProducerSnapshotEntry[] = []
-      for (const entry of this.#producers.values(i * BUCKETS_A_PAGE, (i + 1) * BUCKETS_A_PAGE)) {
+      for (const entry of this.#producers.values(
+        i * BUCKETS_PER_PAGE,
+        (i + 1) * BUCKETS_PER_PAGE,
+      )) {
         entries.push(snapshotEntryOf(entry))
         if (++count % PRODUCERS_PER_STEP !== 0) continue
         pieces.push(encodeSnapshotEntries(entries.splice(0)))
@@ -95,10 +99,10 @@ export class SnapshotDraft {
     return pieces
   }
 
-  #current(): (Page | undefined)[] {
+  #currentPages(): (Page | undefined)[] {
     const { capacity } = this.#producers
     if (capacity !== this.#capacity) {
-      this.#pages = Array.from({ length: Math.ceil(capacity / BUCKETS_A_PAGE) }, () => undefined)
+      this.#pages = Array.from({ length: Math.ceil(capacity / BUCKETS_PER_PAGE) }, () => undefined)
       this.#capacity = capacity
     }
     return this.#pages

@@ -129,12 +129,12 @@ export class Verifications {
     const { producerId } = batch
     const known = this.#entries.get(int64Key(producerId))
     if (known === undefined) return
-    const endsEarlier =
+    const endsPreviousTxn =
       batch.isControl &&
       known.supportsEpochBump &&
       batch.producerEpoch === known.producerEpoch &&
       batch.producerEpoch !== known.confirmedEpoch
-    if (!endsEarlier) this.#entries.delete(int64Key(producerId))
+    if (!endsPreviousTxn) this.#entries.delete(int64Key(producerId))
   }
 
   /** Forgets entries made at or before `before`, in milliseconds since 1970. Yields after each entry. */

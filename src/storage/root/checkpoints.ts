@@ -15,12 +15,12 @@ import {
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 import { type OffsetUpdate, updateCheckpoint } from '../checkpoints/stored-offsets.ts'
-import type { RootCheckpoint } from '../flush/log-flusher.ts'
+import type { RecoveryPointCheckpoint } from '../flush/log-flusher.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { awaitInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogCleanerManager } from './log-cleaner-manager.ts'
 import type { Log } from '../log/log.ts'
-import { readRootCheckpoint } from './checkpoint-files.ts'
+import { readLogDirCheckpoint } from './checkpoint-files.ts'
 import type { StartupState } from './startup-state.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
@@ -46,7 +46,7 @@ type Checkpoint = readonly [name: string, offsets: Map<string, bigint>]
  */
 export class Checkpoints {
   readonly #fs: DescriptorPool
-  readonly #root: string
+  readonly #logDir: string
   readonly #logs: ReadonlyMap<string, { readonly log: Log }>
   /** The logs that are not opened yet. They keep the entries that the files have for them. */
   readonly #waiting: WaitingLogs
@@ -64,14 +64,14 @@ export class Checkpoints {
    * disk.
    */
   #earlierNames = new Set<string>()
-  #lastAside = Promise.resolve()
+  #lastBackgroundWrite = Promise.resolve()
   /**
    * The number of synchronous writes of each file, by its name. A background write is dropped if
    * this changes.
    */
   readonly #writtenAtOnce = new Map<string, number>()
   /** The highest recovery point that the file may have for each partition. */
-  #notedPoints: Map<string, bigint>
+  #storedRecoveryPoints: Map<string, bigint>
   /**
    * The number of producers in the snapshots since the recovery points were last collected. See
    * {@link MAX_PRODUCERS}.
@@ -81,7 +81,7 @@ export class Checkpoints {
 
   constructor(options: {
     readonly fs: DescriptorPool
-    readonly root: string
+    readonly logDir: string
     readonly logs: ReadonlyMap<string, { readonly log: Log }>
     readonly waiting: WaitingLogs
     readonly offline: ReadonlyMap<string, unknown>
@@ -89,14 +89,14 @@ export class Checkpoints {
     readonly cleaner: LogCleanerManager
   }) {
     this.#fs = options.fs
-    this.#root = options.root
+    this.#logDir = options.logDir
     this.#logs = options.logs
     this.#waiting = options.waiting
     this.#offline = options.offline
     this.#startup = options.startup
     this.#cleaner = options.cleaner
     const { recoveryPoints, logStarts } = options.startup
-    this.#notedPoints = new Map(recoveryPoints)
+    this.#storedRecoveryPoints = new Map(recoveryPoints)
     const cleaned = options.cleaner.offsets.keys()
     this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...cleaned])
   }
@@ -120,7 +120,7 @@ export class Checkpoints {
    */
   write({ withCleaner } = { withCleaner: this.#cleaner.offsets.size > 0 }): void {
     this.#writeAtOnce([
-      ...runToCompletion(this.#recovery()),
+      ...runToCompletion(this.#recoveryCheckpoints()),
       ...runToCompletion(this.#highWatermarks()),
     ])
     this.#names = this.#allNames()
@@ -132,8 +132,8 @@ export class Checkpoints {
    * Writes all checkpoints in the background, including the cleaner's. Afterwards no file names a
    * partition that is gone.
    */
-  writeAllAside(): Promise<void> {
-    return this.#writeAside(this.#all()).then((isDone) => {
+  writeAllInBackground(): Promise<void> {
+    return this.#writeInBackground(this.#all()).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
     })
   }
@@ -142,12 +142,12 @@ export class Checkpoints {
    * Writes either the recovery points and log starts, or the cleaner's checkpoint, which then names
    * no deleted logs.
    */
-  *writeSome(kind: 'recovery' | 'cleaner', isAside: boolean): Steps<void> {
+  *writeSome(kind: 'recovery' | 'cleaner', isInBackground: boolean): Steps<void> {
     const checkpoints = (): Steps<readonly Checkpoint[]> =>
-      kind === 'recovery' ? this.#recovery() : this.#cleaned()
-    if (!isAside) return this.#writeAtOnce(runToCompletion(checkpoints()))
+      kind === 'recovery' ? this.#recoveryCheckpoints() : this.#cleanerCheckpoint()
+    if (!isInBackground) return this.#writeAtOnce(runToCompletion(checkpoints()))
     // A superseded write is repeated, because the write that took its place may have failed.
-    while (!this.#isClosed && !(yield* awaitInSteps(this.#writeAside(checkpoints()))));
+    while (!this.#isClosed && !(yield* awaitInSteps(this.#writeInBackground(checkpoints()))));
   }
 
   /**
@@ -156,24 +156,24 @@ export class Checkpoints {
    */
   updateLogStart(name: string, next: OffsetUpdate): void {
     this.addName(name)
-    updateCheckpoint(this.#fs, join(this.#root, LOG_START_OFFSET_CHECKPOINT_NAME), name, next)
+    updateCheckpoint(this.#fs, join(this.#logDir, LOG_START_OFFSET_CHECKPOINT_NAME), name, next)
   }
 
-  async writeHighWatermarksAside(): Promise<void> {
-    await this.#writeAside(this.#highWatermarks())
+  async writeHighWatermarksInBackground(): Promise<void> {
+    await this.#writeInBackground(this.#highWatermarks())
   }
 
   /**
    * Returns the operations on the checkpoints that the flusher of one partition needs
    * (storage/flush/log-flusher.ts).
    */
-  of(name: string): RootCheckpoint {
+  forPartition(name: string): RecoveryPointCheckpoint {
     return {
       onSnapshot: (producerCount) => this.#onSnapshot(producerCount),
       isTooHigh: () => this.#isTooHigh(name),
       lower: () => this.#writeAtOnce(runToCompletion(this.#lowered(name))),
-      lowerAside: async () => {
-        await this.#writeAside(this.#lowered(name)).catch(() => undefined)
+      lowerInBackground: async () => {
+        await this.#writeInBackground(this.#lowered(name)).catch(() => undefined)
       },
     }
   }
@@ -183,15 +183,15 @@ export class Checkpoints {
    * committed records. Otherwise they would look like proof of a loss. The usual truncation of a
    * follower writes nothing, because a recovery point alone proves no loss.
    */
-  lowerCommitted(folder: string, endOffset: bigint): void {
-    const [fs, root] = [this.#fs, this.#root]
-    const noted = (name: string): bigint | undefined =>
-      findCheckpointed(fs, join(root, name), folder)
+  lowerCommitted(dirName: string, endOffset: bigint): void {
+    const [fs, logDir] = [this.#fs, this.#logDir]
+    const stored = (name: string): bigint | undefined =>
+      findCheckpointed(fs, join(logDir, name), dirName)
     const committed =
-      noted(REPLICATION_OFFSET_CHECKPOINT_NAME) ?? noted(RECOVERY_POINT_CHECKPOINT_NAME)
-    if (highest(0n, committed, this.#logs.get(folder)?.log.highWatermark) <= endOffset) return
+      stored(REPLICATION_OFFSET_CHECKPOINT_NAME) ?? stored(RECOVERY_POINT_CHECKPOINT_NAME)
+    if (highest(0n, committed, this.#logs.get(dirName)?.log.highWatermark) <= endOffset) return
     for (const name of END_CHECKPOINT_NAMES) this.#supersede(name)
-    lowerEndCheckpoints(fs, { root, folder }, endOffset)
+    lowerEndCheckpoints(fs, { logDir, dirName }, endOffset)
   }
 
   /** Cancels a background write of the file that is under way. */
@@ -205,7 +205,7 @@ export class Checkpoints {
    */
   #isTooHigh(name: string): boolean {
     const log = this.#logs.get(name)?.log
-    return log !== undefined && (this.#notedPoints.get(name) ?? 0n) > log.recoveryPoint
+    return log !== undefined && (this.#storedRecoveryPoints.get(name) ?? 0n) > log.recoveryPoint
   }
 
   /**
@@ -213,7 +213,7 @@ export class Checkpoints {
    * another log meanwhile.
    */
   *#lowered(name: string): Steps<readonly Checkpoint[]> {
-    return this.#isTooHigh(name) ? yield* this.#recovery() : []
+    return this.#isTooHigh(name) ? yield* this.#recoveryCheckpoints() : []
   }
 
   /**
@@ -226,7 +226,7 @@ export class Checkpoints {
     // A failure is ignored, because the next periodic checkpoint reports what is wrong with the
     // disk.
     if (this.#producerCount >= MAX_PRODUCERS)
-      this.#writeAside(this.#recovery()).catch(() => undefined)
+      this.#writeInBackground(this.#recoveryCheckpoints()).catch(() => undefined)
   }
 
   /** Stops all background writes. */
@@ -237,8 +237,8 @@ export class Checkpoints {
   #writeAtOnce(checkpoints: readonly Checkpoint[]): void {
     for (const [name, offsets] of checkpoints) {
       this.#supersede(name)
-      writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
-      if (name === RECOVERY_POINT_CHECKPOINT_NAME) this.#notedPoints = offsets
+      writeOffsetCheckpoint(this.#fs, join(this.#logDir, name), offsets)
+      if (name === RECOVERY_POINT_CHECKPOINT_NAME) this.#storedRecoveryPoints = offsets
     }
   }
 
@@ -246,8 +246,8 @@ export class Checkpoints {
    * Writes checkpoints in the background, after all earlier background writes.
    * @returns false if the write was superseded, or this object was closed
    */
-  #writeAside(checkpoints: Steps<readonly Checkpoint[]>): Promise<boolean> {
-    const writing = this.#lastAside.then(async () => {
+  #writeInBackground(checkpoints: Steps<readonly Checkpoint[]>): Promise<boolean> {
+    const writing = this.#lastBackgroundWrite.then(async () => {
       const before = new Map(this.#writtenAtOnce)
       if (this.#isClosed) return false
       for (const [name, offsets] of await inTurns(checkpoints)) {
@@ -255,12 +255,14 @@ export class Checkpoints {
           !this.#isClosed && this.#writtenAtOnce.get(name) === before.get(name)
         const pieces = await inTurns(encodeOffsetCheckpoint(offsets))
         if (!isWanted()) return false
-        if (!(await this.#fs.replaceAside(join(this.#root, name), pieces, isWanted))) return false
-        if (name === RECOVERY_POINT_CHECKPOINT_NAME && isWanted()) this.#notedPoints = offsets
+        if (!(await this.#fs.replaceInBackground(join(this.#logDir, name), pieces, isWanted)))
+          return false
+        if (name === RECOVERY_POINT_CHECKPOINT_NAME && isWanted())
+          this.#storedRecoveryPoints = offsets
       }
       return true
     })
-    this.#lastAside = writing.then(
+    this.#lastBackgroundWrite = writing.then(
       () => undefined,
       () => undefined,
     )
@@ -294,25 +296,25 @@ export class Checkpoints {
     this.#names = new Set()
     yield* this.#each(this.#waiting)
     return [
-      ...(yield* this.#recovery()),
+      ...(yield* this.#recoveryCheckpoints()),
       ...(yield* this.#highWatermarks()),
-      ...(yield* this.#cleaned()),
+      ...(yield* this.#cleanerCheckpoint()),
     ]
   }
 
-  *#cleaned(): Steps<readonly Checkpoint[]> {
+  *#cleanerCheckpoint(): Steps<readonly Checkpoint[]> {
     const offsets = new Map<string, bigint>()
     yield* this.#each(this.#cleaner.offsets, (name, offset) => offsets.set(name, offset))
     return [[CLEANER_OFFSET_CHECKPOINT_NAME, offsets]]
   }
 
-  *#recovery(): Steps<readonly Checkpoint[]> {
+  *#recoveryCheckpoints(): Steps<readonly Checkpoint[]> {
     this.#producerCount = 0
     const points = this.#waiting.offsetsIn(() => this.#startup.recoveryPoints)
     const starts = new Map<string, bigint>()
     yield* this.#each(this.#logs, (name, { log }) => {
       points.set(name, log.recoveryPoint)
-      if (!this.#isTooHigh(name)) this.#notedPoints.set(name, log.recoveryPoint)
+      if (!this.#isTooHigh(name)) this.#storedRecoveryPoints.set(name, log.recoveryPoint)
       // As in Kafka, a log start is stored only if it lies inside the first segment. Otherwise the
       // segment's name gives it.
       const first = log.segments[0]?.baseOffset
@@ -332,7 +334,9 @@ export class Checkpoints {
 
   *#highWatermarks(): Steps<readonly Checkpoint[]> {
     const name = REPLICATION_OFFSET_CHECKPOINT_NAME
-    const offsets = this.#waiting.offsetsIn(() => readRootCheckpoint(this.#fs, this.#root, name))
+    const offsets = this.#waiting.offsetsIn(() =>
+      readLogDirCheckpoint(this.#fs, this.#logDir, name),
+    )
     yield* this.#each(this.#logs, (key, { log }) => offsets.set(key, log.highWatermark))
     return [[name, offsets]]
   }

@@ -5,7 +5,7 @@ import type { Log } from '../log/log.ts'
  * Closes the logs of a `LogManager` one at a time, so that a broker can do other work in between. A
  * log that fails to close is left as a crash would leave it, and its error is added to `failures`.
  */
-export class Closing {
+export class LogCloser {
   readonly failures: unknown[] = []
   readonly #logs: Iterator<{ readonly log: Log }, undefined>
   readonly #readOnly: boolean
@@ -34,7 +34,7 @@ export class Closing {
     }
     const { log } = value
     const close = (): void => log.close({ flush: !this.#readOnly })
-    const isClosed = this.#attempt(() => this.#files.syncLater(close))
+    const isClosed = this.#attempt(() => this.#files.withDeferredSyncs(close))
     if (!isClosed) this.#attempt(() => log.abandon())
     return true
   }

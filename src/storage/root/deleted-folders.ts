@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { asideName, DELETE_FOLDER_SUFFIX, type FolderSuffix } from '../files/names.ts'
+import { retiredDirName, DELETE_DIR_SUFFIX, type DirSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
 import { forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
@@ -18,18 +18,18 @@ const MAX_WAITING = 10_000
  * The directories of deleted partitions in a log directory. As in Kafka, each is first retired,
  * which renames it to `…-delete`, and is removed after `file.delete.delay.ms`.
  */
-export class DeletedFolders {
+export class DeletedDirs {
   readonly #fs: DescriptorPool
-  readonly #root: string
+  readonly #logDir: string
   readonly #mostWaiting: number
   readonly #dueAt = new Map<string, bigint>()
   /** The directories that still have their partition's name, because the rename has failed. */
-  readonly #unmoved = new Set<string>()
+  readonly #notRenamed = new Set<string>()
 
-  constructor(fs: DescriptorPool, root: string, mostWaiting = MAX_WAITING) {
+  constructor(fs: DescriptorPool, logDir: string, mostWaiting = MAX_WAITING) {
     this.#mostWaiting = mostWaiting
     this.#fs = fs
-    this.#root = root
+    this.#logDir = logDir
   }
 
   /** Schedules the removal of a retired directory, at a time in milliseconds since 1970. */
@@ -41,8 +41,8 @@ export class DeletedFolders {
    * Renames the directory of a partition to `…-delete`, and schedules its removal. If the rename
    * fails, it is tried again when the removal is due.
    */
-  putAside(name: string, dueAt: bigint): void {
-    this.#unmoved.add(name)
+  retire(name: string, dueAt: bigint): void {
+    this.#notRenamed.add(name)
     this.add(name, dueAt)
     this.freeName(name)
   }
@@ -52,13 +52,13 @@ export class DeletedFolders {
    * be used again.
    */
   freeName(name: string): void {
-    if (!this.#unmoved.has(name)) return
-    if (this.#fs.exists(join(this.#root, name))) {
-      const aside = putAside(this.#fs, this.#root, name, DELETE_FOLDER_SUFFIX)
-      this.add(aside, this.#dueAt.get(name) ?? 0n)
+    if (!this.#notRenamed.has(name)) return
+    if (this.#fs.exists(join(this.#logDir, name))) {
+      const retiredName = retirePartitionDir(this.#fs, this.#logDir, name, DELETE_DIR_SUFFIX)
+      this.add(retiredName, this.#dueAt.get(name) ?? 0n)
     }
     this.#dueAt.delete(name)
-    this.#unmoved.delete(name)
+    this.#notRenamed.delete(name)
   }
 
   /** Removes the directories whose time has come, with a step for each file. */
@@ -85,8 +85,8 @@ export class DeletedFolders {
     try {
       // The rename adds the new name to `#dueAt`, and the caller's loop reaches it in the same
       // round.
-      if (this.#unmoved.has(name)) return this.freeName(name)
-      yield* removeTreeInSteps(this.#fs, join(this.#root, name))
+      if (this.#notRenamed.has(name)) return this.freeName(name)
+      yield* removeTreeInSteps(this.#fs, join(this.#logDir, name))
       this.#dueAt.delete(name)
     } catch (error) {
       this.#dueAt.set(name, now + REMOVE_AGAIN_MS)
@@ -99,13 +99,13 @@ export class DeletedFolders {
  * Renames the directory of a partition that is no longer served. Returns its new name, which is not
  * durable until the log directory is synced.
  */
-export function putAside(
+export function retirePartitionDir(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   name: string,
-  folderSuffix: FolderSuffix,
+  dirSuffix: DirSuffix,
 ): string {
-  const aside = asideName(name, randomUuid(), folderSuffix)
-  fs.rename(join(root, name), join(root, aside))
-  return aside
+  const retiredName = retiredDirName(name, randomUuid(), dirSuffix)
+  fs.rename(join(logDir, name), join(logDir, retiredName))
+  return retiredName
 }

@@ -1,14 +1,14 @@
 import { NotAPartitionError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { entriesOf, isFolder } from '../files/file-operations.ts'
-import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
+import { parsePartitionDir, type PartitionDir } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
 /** The topics whose directories the log manager skips, because they belong to the node itself. */
-const OWN_TOPICS: readonly string[] = ['__cluster_metadata']
+const UNMANAGED_TOPICS: readonly string[] = ['__cluster_metadata']
 
 /** A partition directory of a log directory. */
-export interface RootFolder extends PartitionFolder {
+export interface ListedPartitionDir extends PartitionDir {
   readonly name: string
   /**
    * The reason why the directory must stay offline, which is that it is a symbolic link. It is
@@ -23,26 +23,26 @@ export interface RootFolder extends PartitionFolder {
  * @param followsLinks whether a link to a directory counts as that directory, as it does for Kafka.
  * It is only for a caller that writes nothing.
  */
-export function* rootFolders(
+export function* listPartitionDirs(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   followsLinks: boolean,
-): Generator<RootFolder, void, void> {
-  for (const [name, kind] of entriesOf(fs, root)) {
-    const folder = parsePartitionFolder(name)
-    if (folder === undefined) continue
-    const dir = pathIn(root, name)
-    const isLive = folder.suffix === undefined
+): Generator<ListedPartitionDir, void, void> {
+  for (const [name, kind] of entriesOf(fs, logDir)) {
+    const parsed = parsePartitionDir(name)
+    if (parsed === undefined) continue
+    const dir = pathIn(logDir, name)
+    const isLive = parsed.suffix === undefined
     const stat = kind === 'other' ? fs.stat(dir) : undefined
     const isLink = stat?.isSymbolicLink === true
-    const isOwnFolder = kind === 'folder' || stat?.isDirectory === true
+    const isRealDir = kind === 'folder' || stat?.isDirectory === true
     if (isLink && isLive && !followsLinks) {
-      yield { name, ...folder, refusal: linkError(dir) }
+      yield { name, ...parsed, refusal: linkError(dir) }
     } else if (
-      (isOwnFolder || (isLink && isLive && isFolder(fs, dir))) &&
-      !(isLive && OWN_TOPICS.includes(folder.topic))
+      (isRealDir || (isLink && isLive && isFolder(fs, dir))) &&
+      !(isLive && UNMANAGED_TOPICS.includes(parsed.topic))
     ) {
-      yield { name, ...folder, refusal: undefined }
+      yield { name, ...parsed, refusal: undefined }
     }
   }
 }

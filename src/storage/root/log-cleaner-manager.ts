@@ -16,7 +16,7 @@ const SKIPPED_AT_ONCE = 500
  * partitions the file is therefore written only after several logs. Progress that a crash loses is
  * compacted again.
  */
-const LINES_A_LOG = 100
+const CHECKPOINT_LINES_PER_LOG = 100
 /** The longest pause before a log is tried again whose compaction found no disk space. */
 const LONGEST_PAUSE_MS = 3_600_000n
 
@@ -27,7 +27,7 @@ interface CompactedLog {
 }
 
 /** A log that is dirty enough to be compacted. */
-interface Candidate {
+interface DirtyLog {
   readonly name: string
   readonly log: Log
   readonly dirtyRatio: number
@@ -65,15 +65,15 @@ export class LogCleanerManager {
    * The logs whose compaction found no space for its output. Each attempt fills the disk for a
    * moment, so the pauses between attempts double.
    */
-  readonly #unfitting = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
+  readonly #pausedForSpace = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
   readonly #keepsTopic: (topic: string) => boolean
   readonly #write: WriteCheckpoints
   /**
    * The functions that remove the pass marks (storage/root/pass-mark.ts) of the logs that were
    * compacted since the cleaner's checkpoint was written.
    */
-  readonly #unwritten: (() => void)[] = []
-  #pass: { readonly log: Log; owesRetention: boolean } | undefined
+  readonly #pendingUnmarks: (() => void)[] = []
+  #pass: { readonly log: Log; hasPostponedRetention: boolean } | undefined
 
   constructor(
     /** The offsets in the cleaner's checkpoint, by `topic-partition`. */
@@ -129,7 +129,7 @@ export class LogCleanerManager {
    */
   postponeRetention(log: Log): boolean {
     if (this.#pass?.log !== log) return false
-    this.#pass.owesRetention = true
+    this.#pass.hasPostponedRetention = true
     return true
   }
 
@@ -141,7 +141,7 @@ export class LogCleanerManager {
    * @returns the `topic-partition` of each compacted log
    */
   *cleanDirty(now: bigint, codecs?: BatchCodecs): Steps<readonly string[]> {
-    const candidates: Candidate[] = []
+    const candidates: DirtyLog[] = []
     const failures: unknown[] = []
     const failed = (name: string, error: unknown): void => {
       // A closed log was deleted, or has failed for a reason that is reported elsewhere.
@@ -154,7 +154,7 @@ export class LogCleanerManager {
     }
     let skipped = 0
     for (const [name, { log, writeFailure }] of this.#logs) {
-      const isPaused = now < (this.#unfitting.get(log)?.nextAt ?? now)
+      const isPaused = now < (this.#pausedForSpace.get(log)?.nextAt ?? now)
       if (
         !log.config.compact ||
         this.#keepsTopic(log.topic) ||
@@ -196,11 +196,11 @@ export class LogCleanerManager {
     }
     for (const candidate of candidates) {
       const { name, log } = candidate
-      const pass = { log, owesRetention: false }
+      const pass = { log, hasPostponedRetention: false }
       this.#pass = pass
       try {
         if (yield* this.#clean(candidate, now, codecs)) cleaned.push(name)
-        this.#unfitting.delete(log)
+        this.#pausedForSpace.delete(log)
       } catch (error) {
         if (isOutOfSpace(error)) this.#pause(log, now)
         failed(name, error)
@@ -208,13 +208,13 @@ export class LogCleanerManager {
         this.#pass = undefined
       }
       try {
-        if (pass.owesRetention) yield* applyRetention(log)
+        if (pass.hasPostponedRetention) yield* applyRetention(log)
       } catch (error) {
         failed(name, error)
       }
     }
     try {
-      if (this.#unwritten.length > 0) yield* this.#writeOffsets(codecs)
+      if (this.#pendingUnmarks.length > 0) yield* this.#writeOffsets(codecs)
     } catch (error) {
       failures.push(error)
     }
@@ -224,16 +224,16 @@ export class LogCleanerManager {
   }
 
   #pause(log: Log, now: bigint): void {
-    const since = this.#unfitting.get(log)?.since ?? now
+    const since = this.#pausedForSpace.get(log)?.since ?? now
     const pauseMs = now - since < LONGEST_PAUSE_MS ? now - since : LONGEST_PAUSE_MS
-    this.#unfitting.set(log, { since, nextAt: now + pauseMs })
+    this.#pausedForSpace.set(log, { since, nextAt: now + pauseMs })
   }
 
   /**
    * Runs one pass. Returns false if it was skipped or aborted because the log has changed, or
    * something else needed it.
    */
-  *#clean(candidate: Candidate, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
+  *#clean(candidate: DirtyLog, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
     const { name, log, firstUncleanableOffset, logStartOffset } = candidate
     // The log may have got another cleanup policy, or been truncated, while other logs were
     // compacted.
@@ -262,15 +262,15 @@ export class LogCleanerManager {
     }
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
-    this.#unwritten.push(unmark)
+    this.#pendingUnmarks.push(unmark)
     yield
-    if (this.#unwritten.length * LINES_A_LOG >= this.#offsets.size)
+    if (this.#pendingUnmarks.length * CHECKPOINT_LINES_PER_LOG >= this.#offsets.size)
       yield* this.#writeOffsets(codecs)
     return true
   }
 
   *#writeOffsets(codecs: BatchCodecs | undefined): Steps<void> {
-    const unmarks = this.#unwritten.splice(0)
+    const unmarks = this.#pendingUnmarks.splice(0)
     try {
       yield* this.#write('cleaner', codecs !== undefined)
     } finally {

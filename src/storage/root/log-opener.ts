@@ -1,12 +1,12 @@
 import { KafkatsError } from '../../base/errors.ts'
 import type { FlushQueue } from '../flush/flush-queue.ts'
 import type { LogCleanerManager } from './log-cleaner-manager.ts'
-import { partitionFolderName } from '../files/names.ts'
+import { partitionDirName } from '../files/names.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { pathIn } from '../files/path-in.ts'
 import { parseLogConfig } from '../config/log-config.ts'
-import type { DeletedFolders } from './deleted-folders.ts'
+import type { DeletedDirs } from './deleted-folders.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
@@ -19,8 +19,8 @@ import type { Log } from '../log/log.ts'
 import { segmentLimit } from '../segments/segment-limit.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
 import { topicIdIn } from '../checkpoints/damaged-files.ts'
-import { rootFolders } from './folders.ts'
-import { openAsLeft, type StartupState } from './startup-state.ts'
+import { listPartitionDirs } from './folders.ts'
+import { openRecoveringIfUnclean, type StartupState } from './startup-state.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
@@ -36,17 +36,17 @@ type Opening = LogOptions & Pick<LogManagerOptions, 'permit'>
 
 /** The parts of a `LogManager` that opening a log reads or changes. */
 interface ManagerParts {
-  readonly root: string
+  readonly logDir: string
   readonly fs: DescriptorPool
   readonly options: LogManagerOptions & { readonly fs: DescriptorPool }
   readonly logs: OpenLogs
   readonly offline: Map<string, OfflineLog>
   readonly waiting: WaitingLogs
-  readonly deleted: DeletedFolders
+  readonly deleted: DeletedDirs
   readonly startup: StartupState
   readonly cleaner: LogCleanerManager
   readonly checkpoints: Checkpoints
-  readonly disk: FlushQueue
+  readonly flushQueue: FlushQueue
   readonly isClosing: () => boolean
 }
 
@@ -79,9 +79,9 @@ export class LogOpener {
   openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
     const now = this.#parts.options.now?.() ?? BigInt(Date.now())
     const { readOnly = false, knownOffline, knownWaiting, permit } = this.#parts.options
-    const folders = [...rootFolders(this.#parts.fs, this.#parts.root, readOnly)]
-    const isLarge = folders.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
-    for (const { name, refusal, suffix, ...partition } of folders) {
+    const listed = [...listPartitionDirs(this.#parts.fs, this.#parts.logDir, readOnly)]
+    const isLarge = listed.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
+    for (const { name, refusal, suffix, ...partition } of listed) {
       if (suffix === '-delete' && !readOnly) this.#parts.deleted.add(name, now)
       if (suffix !== undefined) continue
       const known = knownOffline?.get(name)
@@ -97,9 +97,9 @@ export class LogOpener {
   }
 
   #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
-    const left = this.#parts.startup.waitingOf(name)
-    const dir = pathIn(this.#parts.root, name)
-    return left !== undefined && this.#parts.waiting.accept(ahead, dir, partition, left)
+    const stopState = this.#parts.startup.stopStateOf(name)
+    const dir = pathIn(this.#parts.logDir, name)
+    return stopState !== undefined && this.#parts.waiting.accept(ahead, dir, partition, stopState)
   }
 
   /**
@@ -117,10 +117,10 @@ export class LogOpener {
       // truncation needs its changes to reach the disk in order, and this permit allows none.
       const open = (): boolean =>
         runToCompletion(this.tryOpen(partition, { ...known, permit: permitWithoutCuts() }))
-      if (this.#parts.fs.syncLater(open)) return
+      if (this.#parts.fs.withDeferredSyncs(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
-      this.#parts.offline.set(name, { ...partition, dir: pathIn(this.#parts.root, name), error })
+      this.#parts.offline.set(name, { ...partition, dir: pathIn(this.#parts.logDir, name), error })
     }
     const failure = this.#parts.offline.get(name)?.error ?? this.#parts.logs.get(name)?.writeFailure
     this.#parts.options.onLateFailure?.(name, failure)
@@ -128,12 +128,12 @@ export class LogOpener {
 
   /** Takes a partition offline. The other partitions are not affected. */
   setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
-    const name = partitionFolderName(topic, partition)
+    const name = partitionDirName(topic, partition)
     const log = this.#parts.logs.get(name)?.log
-    if (log !== undefined) this.#parts.startup.keep(name, log)
+    if (log !== undefined) this.#parts.startup.rememberOffsets(name, log)
     this.#parts.logs.delete(name)
     this.#parts.waiting.delete(name)
-    const dir = pathIn(this.#parts.root, name)
+    const dir = pathIn(this.#parts.logDir, name)
     const topicId =
       log?.topicId ??
       (isOutOfSpace(error) ? bestEffort(() => topicIdIn(this.#parts.fs, dir)) : undefined)
@@ -148,7 +148,7 @@ export class LogOpener {
    * read-only
    */
   *tryOpen({ topic, partition }: TopicPartition, options: Opening): Steps<boolean> {
-    const name = partitionFolderName(topic, partition)
+    const name = partitionDirName(topic, partition)
     try {
       yield* this.open({ topic, partition }, { create: false, ...options })
       this.#parts.offline.delete(name)
@@ -178,8 +178,8 @@ export class LogOpener {
     writeFailure?: unknown,
   ): Steps<ManagedLog> {
     const { configOf, readOnly, fs, now, areReplicas, toEnd } = this.#parts.options
-    const name = partitionFolderName(topic, partition)
-    const dir = pathIn(this.#parts.root, name)
+    const name = partitionDirName(topic, partition)
+    const dir = pathIn(this.#parts.logDir, name)
     const isToEnd = readOnly === true && toEnd?.({ topic, partition }) === true
     const highWatermark = isToEnd ? undefined : this.#parts.startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
@@ -189,7 +189,7 @@ export class LogOpener {
       highWatermark:
         highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
       readOnly,
-      rootIsLocked: readOnly !== true,
+      isLogDirLocked: readOnly !== true,
       fs,
       now,
       clockSkew: this.#parts.options.clockSkew,
@@ -229,11 +229,17 @@ export class LogOpener {
   backgroundSyncOf(topic: string, name: string, newTopicId?: string): LogOptions['backgroundSync'] {
     if (this.#parts.options.backgroundSync !== true) return undefined
     const onFailure = (error: unknown): void => this.#parts.options.onLateFailure?.(name, error)
-    const checkpoint = this.#parts.checkpoints.of(name)
-    return { run: (job) => this.#parts.disk.run(topic, job), onFailure, checkpoint, newTopicId }
+    const checkpoint = this.#parts.checkpoints.forPartition(name)
+    return {
+      run: (job) => this.#parts.flushQueue.run(topic, job),
+      onFailure,
+      checkpoint,
+      newTopicId,
+    }
   }
 }
 
 function openerWith(permit: Permit | undefined): (dir: string, options: LogOptions) => Steps<Log> {
-  return (dir, options) => openWithConsent(dir, { ...options, permit }, openAsLeft, 'header')
+  return (dir, options) =>
+    openWithConsent(dir, { ...options, permit }, openRecoveringIfUnclean, 'header')
 }

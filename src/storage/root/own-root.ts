@@ -13,13 +13,13 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 /**
  * How long one check of the directory's inode stays valid. No other broker can start in that time.
  */
-const LOOK_MS = 10
+const CHECK_INTERVAL_MS = 10
 
 /**
  * Returns the inode of the directory that a path leads to, also through a link, or undefined if
  * there is none.
  */
-export function folderInode(path: string): number | undefined {
+export function dirInode(path: string): number | undefined {
   return diskFileSystem.stat(`${path}/.`)?.inode
 }
 
@@ -27,80 +27,80 @@ export function folderInode(path: string): number | undefined {
  * Returns the file system for the logs of a log directory: a descriptor pool over a
  * {@link ReplacedDirGuard}.
  */
-export function poolOf(
+export function pooledFileSystemOf(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   maxOpen = descriptorShares().logs,
 ): DescriptorPool {
-  return new DescriptorPool(new OwnRoot(fs, root), maxOpen)
+  return new DescriptorPool(new ReplacedDirGuard(fs, logDir), maxOpen)
 }
 
 /**
  * Refuses changes while the path of a log directory leads to another directory than at the start.
  * The lock has moved with the original directory, so the same paths may be another broker's files.
  */
-class OwnRoot extends ForwardingFileSystem {
-  readonly #root: string
+class ReplacedDirGuard extends ForwardingFileSystem {
+  readonly #logDir: string
   /** The inode of the log directory at the start, or undefined if it is not on the disk. */
   readonly #inode: number | undefined
-  #seenMs = -Infinity
+  #checkedMs = -Infinity
 
-  constructor(below: FileSystem, root: string) {
+  constructor(below: FileSystem, logDir: string) {
     super(below)
-    this.#root = root
-    this.#inode = folderInode(root)
+    this.#logDir = logDir
+    this.#inode = dirInode(logDir)
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    if (mode !== 'read') this.#ensureOwn()
+    if (mode !== 'read') this.#ensureSameDir()
     return super.open(path, mode)
   }
 
   override makeDirectory(dir: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.makeDirectory(dir)
   }
 
   override rename(from: string, to: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.rename(from, to)
   }
 
   override remove(path: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.remove(path)
   }
 
   override removeDirectory(dir: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.removeDirectory(dir)
   }
 
   override link(from: string, to: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.link(from, to)
   }
 
   override copy(from: string, to: string): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.copy(from, to)
   }
 
   override setModified(path: string, mtimeMs: number): void {
-    this.#ensureOwn()
+    this.#ensureSameDir()
     super.setModified(path, mtimeMs)
   }
 
-  #ensureOwn(): void {
+  #ensureSameDir(): void {
     const now = performance.now()
-    if (this.#inode === undefined || now - this.#seenMs < LOOK_MS) return
-    const file = this.#root
-    if (folderInode(file) !== this.#inode) {
+    if (this.#inode === undefined || now - this.#checkedMs < CHECK_INTERVAL_MS) return
+    const file = this.#logDir
+    if (dirInode(file) !== this.#inode) {
       throw new StorageIoError(`${file} was removed, moved or replaced while it was open`, {
         file,
         hint: 'move the directory back, or restart the broker to continue with the files as they are',
       })
     }
-    this.#seenMs = now
+    this.#checkedMs = now
   }
 }

@@ -7,8 +7,8 @@ import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../b
 import { isTransientFailure } from '../../base/machine-failure.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { partitionFolderName } from '../files/names.ts'
-import { takesData } from '../files/space-probe.ts'
+import { partitionDirName } from '../files/names.ts'
+import { canWriteData } from '../files/space-probe.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { DisplacedSegments } from '../log/displaced-segments.ts'
@@ -23,7 +23,7 @@ const FIRST_RETRY_MS = 4000n
 const LAST_RETRY_MS = 60_000n
 
 /** The schedule and the running attempts for reopening failed logs, by `topic-partition`. */
-export class Retries {
+export class ReopenSchedule {
   /**
    * The segments of failed logs that another process has moved, removed or truncated. They must be
    * back before the log is reopened.
@@ -56,13 +56,13 @@ export class Retries {
   end(name: string): void {
     this.#next.delete(name)
     this.displaced.delete(name)
-    this.#giveUp(name)
+    this.#abort(name)
   }
 
   /** Aborts all running attempts, and allows no further ones. */
   close(): void {
     this.#isClosed = true
-    for (const name of this.#opening.keys()) this.#giveUp(name)
+    for (const name of this.#opening.keys()) this.#abort(name)
   }
 
   /**
@@ -78,7 +78,7 @@ export class Retries {
     }
   }
 
-  #giveUp(name: string): void {
+  #abort(name: string): void {
     const givenUp = new Error('the log is not wanted any more')
     try {
       this.#opening.get(name)?.throw(givenUp)
@@ -89,13 +89,13 @@ export class Retries {
 }
 
 /** The parts of a `LogManager` that {@link reopenFailed} needs. */
-export interface ReopenedLogs {
-  readonly root: string
+export interface ReopenContext {
+  readonly logDir: string
   readonly fs: FileSystem
   /** The open logs by `topic-partition`, some of which may have failed. */
   readonly logs: ReadonlyMap<string, ManagedLog>
   readonly offline: ReadonlyMap<string, OfflineLog>
-  readonly retries: Retries
+  readonly retries: ReopenSchedule
   readonly now: bigint
   /**
    * Opens a log again, and returns whether it can be written.
@@ -111,33 +111,34 @@ export interface ReopenedLogs {
 
 /** Implements `LogManager.reopenFailedInSteps`. */
 export function* reopenFailed(
-  of: ReopenedLogs,
+  context: ReopenContext,
   onReopened: (name: string, partition: TopicPartition) => void,
 ): Steps<void> {
-  const { root, fs, retries, now } = of
-  const failed = [...of.logs.values(), ...of.offline.values()].filter(hasFailedOnDisk)
+  const { logDir, fs, retries, now } = context
+  const failed = [...context.logs.values(), ...context.offline.values()].filter(hasFailedOnDisk)
   let hasSpace: boolean | undefined
   for (const each of failed) {
     yield
     const { topic, partition } = each
-    const name = partitionFolderName(topic, partition)
+    const name = partitionDirName(topic, partition)
     // The partition may have been deleted since the list was made.
-    if ((of.logs.get(name) ?? of.offline.get(name)) !== each || !retries.isDue(name, now)) continue
-    hasSpace ??= takesData(fs, root)
-    const before = of.logs.get(name)?.log
+    if ((context.logs.get(name) ?? context.offline.get(name)) !== each || !retries.isDue(name, now))
+      continue
+    hasSpace ??= canWriteData(fs, logDir)
+    const before = context.logs.get(name)?.log
     // The log serves reads already, and without space nothing more is possible.
     if (before?.isOpen === true && !hasSpace) continue
     retries.begin(name, now)
-    if (!(yield* retries.attempt(name, reopen(of, name, { topic, partition })))) continue
+    if (!(yield* retries.attempt(name, reopen(context, name, { topic, partition })))) continue
     retries.end(name)
     onReopened(name, { topic, partition })
   }
 }
 
 /** Closes a failed log and opens it again. Returns whether it can be written. */
-function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Steps<boolean> {
-  const { fs, retries } = of
-  const before = of.logs.get(name)
+function* reopen(context: ReopenContext, name: string, partition: TopicPartition): Steps<boolean> {
+  const { fs, retries } = context
+  const before = context.logs.get(name)
   // Only a log that was writable is compared with its files. A read-only one was recovered in
   // memory, so its files may differ.
   const wasWritten = before !== undefined && before.writeFailure === undefined
@@ -145,24 +146,24 @@ function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Ste
   if (displaced !== undefined) retries.displaced.set(name, displaced)
   before?.log.abandon()
   try {
-    const dir = join(of.root, name)
+    const dir = join(context.logDir, name)
     if (!fs.exists(dir)) throw new StorageIoError(`${dir} is gone`, { file: dir })
-    yield* retries.displaced.get(name)?.ensureBack() ?? []
+    yield* retries.displaced.get(name)?.ensureRestored() ?? []
   } catch (error) {
     if (!(error instanceof StorageIoError)) throw error
-    of.setOffline(partition, error)
+    context.setOffline(partition, error)
     return false
   }
   // The displaced segments are forgotten, because from here on a recovery may change their files.
   retries.displaced.delete(name)
-  return yield* of.open(name, partition, before?.log)
+  return yield* context.open(name, partition, before?.log)
 }
 
 /**
  * Returns the options with which a failed log is reopened and recovered.
  * @param before the failed log, which may not have written its topic id yet
  */
-export function reopeningOf(before: Log | undefined): LogOptions {
+export function reopeningOptionsOf(before: Log | undefined): LogOptions {
   const recovering = { cleanShutdown: false, verifiedLogs: undefined }
   if (before === undefined) return recovering
   const { recoveryPoint, logStartOffset, topicId } = before

@@ -5,17 +5,17 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
-import type { LeftLog } from './waiting-logs.ts'
+import type { LogStopState } from './waiting-logs.ts'
 import type { LoadOptions, LogOptions } from '../opening/options.ts'
 import { endsWithWholeBatch } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
 import { Log } from '../log/log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
-import { readRootCheckpoint } from './checkpoint-files.ts'
+import { readLogDirCheckpoint } from './checkpoint-files.ts'
 import { readLogStarts } from '../checkpoints/salvaged-starts.ts'
 import { storedOffsetsOf } from '../checkpoints/stored-offsets.ts'
-import { isCheckpointedFolder } from '../files/names.ts'
+import { isCheckpointedDir } from '../files/names.ts'
 
 type Offsets = Map<string, bigint>
 
@@ -36,18 +36,18 @@ export class StartupState {
   /** The cache of ranges whose checksums were checked. It is dropped when all logs are open. */
   verifiedLogs: VerifiedLogs | undefined
 
-  constructor(fs: FileSystem, root: string, options: LogManagerOptions) {
+  constructor(fs: FileSystem, logDir: string, options: LogManagerOptions) {
     const { areReplicas, readOnly } = options
     const hasWatermarks = areReplicas === true || readOnly === true
-    const read = (name: string): Offsets => readRootCheckpoint(fs, root, name)
-    this.wasClean = fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
+    const read = (name: string): Offsets => readLogDirCheckpoint(fs, logDir, name)
+    this.wasClean = fs.exists(join(logDir, CLEAN_SHUTDOWN_NAME))
     this.recoveryPoints = read(RECOVERY_POINT_CHECKPOINT_NAME)
-    this.logStarts = readLogStarts(fs, root)
+    this.logStarts = readLogStarts(fs, logDir)
     // A partition that the checkpoints do not know yet may bring a log start in its own
     // `kafkats-checkpoint`.
-    for (const name of fs.list(root).filter(isCheckpointedFolder)) {
+    for (const name of fs.list(logDir).filter(isCheckpointedDir)) {
       if (this.recoveryPoints.has(name) || this.logStarts.has(name)) continue
-      const { logStartOffset } = storedOffsetsOf(fs, join(root, name), undefined)
+      const { logStartOffset } = storedOffsetsOf(fs, join(logDir, name), undefined)
       if (logStartOffset !== undefined) this.logStarts.set(name, logStartOffset)
     }
     this.highWatermarks = hasWatermarks
@@ -61,7 +61,7 @@ export class StartupState {
    * checkpointed recovery point, because it empties indexes, which a start after a kill would
    * trust.
    */
-  keep(name: string, { recoveryPoint, logStartOffset }: Log): void {
+  rememberOffsets(name: string, { recoveryPoint, logStartOffset }: Log): void {
     this.recoveryPoints.set(name, recoveryPoint)
     this.logStarts.set(name, logStartOffset)
   }
@@ -77,7 +77,7 @@ export class StartupState {
    * Returns how the last stop has left a log, or undefined if the checkpoints do not let it wait
    * for its first use.
    */
-  waitingOf(name: string): LeftLog | undefined {
+  stopStateOf(name: string): LogStopState | undefined {
     const { wasClean, verifiedLogs = new VerifiedLogs() } = this
     const recoveryPoint = this.recoveryPoints.get(name)
     // A log with a stored start does not wait, because opening would empty it if it ends below that
@@ -103,7 +103,7 @@ export class StartupState {
  * a stopped one. Kafka trusts the marker, and then hides records, appends after a torn batch, or
  * takes new records for old ones.
  */
-export function* openAsLeft(dir: string, options: LoadOptions): Steps<Log> {
+export function* openRecoveringIfUnclean(dir: string, options: LoadOptions): Steps<Log> {
   const log = yield* Log.openInSteps(dir, options)
   const { cleanShutdown, readOnly, recoveryPoint = log.logEndOffset } = options
   if (cleanShutdown !== true || readOnly === true) return log

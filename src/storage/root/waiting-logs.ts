@@ -16,7 +16,7 @@ import {
   offsetInFileName,
   offsetsOfFiles,
   PARTITION_METADATA_NAME,
-  partitionFolderName,
+  partitionDirName,
   SNAPSHOT_SUFFIX,
   TIME_INDEX_SUFFIX,
 } from '../files/names.ts'
@@ -46,7 +46,7 @@ const MAX_EPOCH_BYTES = 40_000
 const FEW_OFFSETS = 4000n
 
 /** The state in which the last stop has left a log. */
-export interface LeftLog {
+export interface LogStopState {
   readonly recoveryPoint: bigint
   /** The cache for the checksums that are checked. It is set only for a log that was not closed. */
   readonly verifiedLogs?: UnflushedLog['verifiedLogs']
@@ -65,16 +65,16 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     fs: FileSystem,
     dir: string,
     { topic, partition }: TopicPartition,
-    left: LeftLog,
+    stopState: LogStopState,
   ): boolean {
-    const { recoveryPoint, verifiedLogs } = left
+    const { recoveryPoint, verifiedLogs } = stopState
     const unflushed = verifiedLogs && { recoveryPoint, verifiedLogs }
-    const name = partitionFolderName(topic, partition)
+    const name = partitionDirName(topic, partition)
     try {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
-      if (needsWalk(fs, dir, names, left) || hasManyEpochs(fs, dir, left)) return false
+      if (needsWalk(fs, dir, names, stopState) || hasManyEpochs(fs, dir, stopState)) return false
       // A closed log with a snapshot beyond its recovery point has lost its end.
       const losesNothing =
         unflushed === undefined
@@ -103,7 +103,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
 function hasManyEpochs(
   fs: FileSystem,
   dir: string,
-  { recoveryPoint, verifiedLogs }: LeftLog,
+  { recoveryPoint, verifiedLogs }: LogStopState,
 ): boolean {
   if (verifiedLogs === undefined && recoveryPoint <= FEW_OFFSETS) return false
   return (fs.stat(pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))?.size ?? 0) > MAX_EPOCH_BYTES
@@ -137,7 +137,7 @@ function needsWalk(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
-  { recoveryPoint, verifiedLogs }: LeftLog,
+  { recoveryPoint, verifiedLogs }: LogStopState,
 ): boolean {
   const sizeOf = (name: string): number => fs.stat(pathIn(dir, name))?.size ?? 0
   const stems = names

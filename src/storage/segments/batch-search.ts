@@ -35,7 +35,7 @@ const CRC_BYTES = 4
 /** The size of the two length fields of a legacy message with a null key and a null value. */
 const LEGACY_LENGTHS_BYTES = 8
 /** The size of the smallest batch, which is a magic 0 message without key and value. */
-const LEAST_BATCH_BYTES = LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES
+const MIN_BATCH_BYTES = LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES
 const SIZE_BYTES = 4
 /** Runs of zeros are skipped in blocks of this size. */
 const PROBE_BYTES = 1024
@@ -133,7 +133,7 @@ export function hasRightCrc(file: OpenFile, position: number, end: number, magic
 }
 
 /** Like {@link hasRightCrc}, for a batch in memory. */
-function isRightInMemory(batch: Buffer, magic: number): boolean {
+function hasRightCrcInMemory(batch: Buffer, magic: number): boolean {
   const { stored, from, sum } = checksumOf(magic)
   return batch.length > from && sum(batch.subarray(from)) === batch.readUInt32BE(stored)
 }
@@ -176,7 +176,7 @@ export interface BatchSearch {
 }
 
 /** The result of {@link findNextBatch}. */
-export interface SearchResult {
+export interface BatchSearchResult {
   /**
    * The byte position of the next batch, or undefined if there is none or the budget ran out before
    * it.
@@ -194,7 +194,7 @@ export interface SearchResult {
  * other header fields, and a correct checksum. Every position is examined, except that runs of
  * zeros, which hold no valid size field, are skipped at the speed of memory.
  */
-export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult {
+export function findNextBatch(file: OpenFile, search: BatchSearch): BatchSearchResult {
   const { from, end, to = end, bounds, budget } = search
   const [window] = searchBuffers()
   let windowBytes = FIRST_WINDOW_BYTES
@@ -203,12 +203,12 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult
   const firstHigh = Number(bounds.first >> 32n)
   const lastHigh = Number(bounds.last >> 32n)
   let start = from
-  while (start < to && end - start >= LEAST_BATCH_BYTES) {
+  while (start < to && end - start >= MIN_BATCH_BYTES) {
     const length = file.read(window, 0, Math.min(windowBytes, end - start), start)
     const bytes = window.subarray(0, length)
     // A short read means that a broker has truncated or replaced the file since `end` was taken.
     const isLast = start + length >= end || length < windowBytes
-    const whole = isLast ? length - LEAST_BATCH_BYTES + 1 : length - overlap
+    const whole = isLast ? length - MIN_BATCH_BYTES + 1 : length - overlap
     const stop = Math.min(whole, to - start)
     let probeAt = 0
     for (let at = 0; at < stop; at++) {
@@ -232,7 +232,7 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult
       const magic = bytes[at + MAGIC_POSITION] ?? 0
       const isRight =
         at + size <= length
-          ? isRightInMemory(bytes.subarray(at, at + size), magic)
+          ? hasRightCrcInMemory(bytes.subarray(at, at + size), magic)
           : hasRightCrc(file, start + at, start + at + size, magic)
       if (isRight) {
         return { found: start + at, searchedTo: start + at }

@@ -89,7 +89,7 @@ export function fetch(params: FetchParams): FetchData {
         ? { ...data, abortedTransactions: abortedTransactions(segment, data, params) }
         : data
     }
-    segment = nextFilled(segments, segment)
+    segment = nextNonEmpty(segments, segment)
   }
   return { fetchOffset: logEndOffset, slice: undefined, firstEntryIncomplete: false }
 }
@@ -98,7 +98,7 @@ export function fetch(params: FetchParams): FetchData {
  * Returns the next segment that is not empty. Compaction may leave thousands of empty ones, whose
  * indexes must not all be opened.
  */
-function nextFilled(segments: LogSegments, after: LogSegment): LogSegment | undefined {
+function nextNonEmpty(segments: LogSegments, after: LogSegment): LogSegment | undefined {
   let segment = segments.higher(after.baseOffset)
   while (segment?.size === 0) segment = segments.higher(segment.baseOffset)
   return segment
@@ -167,7 +167,7 @@ export function locateOffset(
   for (
     let segment = segments.floor(offset);
     segment !== undefined;
-    segment = nextFilled(segments, segment)
+    segment = nextNonEmpty(segments, segment)
   ) {
     const found = segment.translateOffset(offset, { unpacks: true })
     if (found !== undefined) {

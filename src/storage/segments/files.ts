@@ -24,11 +24,11 @@ import type { LogSegments } from './segments.ts'
  * Takes segments out of the log, renames their files to `.deleted`, and removes the files, in the
  * given order.
  */
-export function deleteSegments(segments: LogSegments, doomed: readonly LogSegment[]): void {
-  segments.removeAll(doomed)
-  for (const segment of doomed) segment.closeHandles() // all at once: nothing closes them if a rename fails
-  for (const segment of doomed) segment.changeSuffix(DELETED_SUFFIX)
-  for (const segment of doomed) segment.deleteFiles()
+export function deleteSegments(segments: LogSegments, toDelete: readonly LogSegment[]): void {
+  segments.removeAll(toDelete)
+  for (const segment of toDelete) segment.closeHandles() // all at once: nothing closes them if a rename fails
+  for (const segment of toDelete) segment.changeSuffix(DELETED_SUFFIX)
+  for (const segment of toDelete) segment.deleteFiles()
 }
 
 /**
@@ -52,21 +52,21 @@ export function replaceSegments(
   segments: LogSegments,
   created: readonly LogSegment[],
   replaced: readonly LogSegment[],
-  syncsFolder = true,
+  syncsDir = true,
 ): readonly LogSegment[] {
   const byBase = (a: LogSegment, b: LogSegment): number => (a.baseOffset < b.baseOffset ? -1 : 1)
-  const news = [...created].sort(byBase)
-  const olds = replaced.filter(({ baseOffset }) => segments.get(baseOffset)).sort(byBase)
+  const newSegments = [...created].sort(byBase)
+  const oldSegments = replaced.filter(({ baseOffset }) => segments.get(baseOffset)).sort(byBase)
   // A segment that is not in the log would be closed by nothing else.
   for (const segment of replaced) if (!segments.get(segment.baseOffset)) segment.closeHandles()
   try {
-    const gone = putInPlace(segments, news, olds)
-    if (syncsFolder) context.fs.syncDirectory(context.dir)
+    const gone = putInPlace(segments, newSegments, oldSegments)
+    if (syncsDir) context.fs.syncDirectory(context.dir)
     return gone
   } catch (error) {
     // The log is unusable after this, and closing it would miss those of these segments that it
     // does not list.
-    for (const segment of [...news, ...replaced]) segment.closeHandles()
+    for (const segment of [...newSegments, ...replaced]) segment.closeHandles()
     throw error
   }
 }
@@ -74,21 +74,21 @@ export function replaceSegments(
 /** Performs the renames of {@link replaceSegments}. Both lists must be sorted by base offset. */
 function putInPlace(
   segments: LogSegments,
-  news: readonly LogSegment[],
-  olds: readonly LogSegment[],
+  newSegments: readonly LogSegment[],
+  oldSegments: readonly LogSegment[],
 ): readonly LogSegment[] {
-  for (const segment of [...news].reverse()) {
+  for (const segment of [...newSegments].reverse()) {
     segment.changeSuffix(SWAP_SUFFIX)
     segments.add(segment)
   }
-  const newBases = new Set(news.map(({ baseOffset }) => baseOffset))
-  const gone = olds.filter(({ baseOffset }) => !newBases.has(baseOffset))
+  const newBases = new Set(newSegments.map(({ baseOffset }) => baseOffset))
+  const gone = oldSegments.filter(({ baseOffset }) => !newBases.has(baseOffset))
   segments.removeAll(gone)
-  for (const segment of olds) {
+  for (const segment of oldSegments) {
     segment.changeSuffix(DELETED_SUFFIX)
     segment.deleteFiles()
   }
-  for (const segment of news) segment.changeSuffix('')
+  for (const segment of newSegments) segment.changeSuffix('')
   return gone
 }
 
@@ -107,7 +107,7 @@ export function removeSegmentFiles(
  * Takes an empty segment out of the log, so that a new one can be opened at the same offset. Its
  * `.log` file stays, because that name may be the only record of the log end offset.
  */
-export function takeOutEmpty(
+export function detachEmptySegment(
   { fs, dir }: SegmentContext,
   segments: LogSegments,
   segment: LogSegment,

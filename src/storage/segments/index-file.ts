@@ -25,8 +25,8 @@ const WINDOW_BYTES = 8232
  * The slots that the first steps of a binary search visit are cached, up to this many steps,
  * because every search begins with them.
  */
-const REMEMBERED_STEPS = 9
-const MAX_PROBES = 1 << REMEMBERED_STEPS
+const CACHED_SEARCH_STEPS = 9
+const MAX_PROBES = 1 << CACHED_SEARCH_STEPS
 /**
  * The size of the warm section: the end of an index, which a search tries first, because most
  * readers follow the writer closely.
@@ -428,7 +428,7 @@ export abstract class IndexFile {
     this.#tail ??= { bytes: Buffer.allocUnsafe(WINDOW_BYTES), start: this.sizeInBytes, length: 0 }
     const tail = this.#tail
     if (tail.length === WINDOW_BYTES) {
-      this.#writeOut()
+      this.#writeTail()
       // The newer half stays in memory, because readers near the end of the log search there.
       const dropped = roundDown(WINDOW_BYTES / 2, this.#entryBytes)
       tail.bytes.copyWithin(0, dropped)
@@ -441,7 +441,7 @@ export abstract class IndexFile {
     return { bytes: tail.bytes, at }
   }
 
-  #writeOut(): void {
+  #writeTail(): void {
     const tail = this.#tail
     if (tail === undefined || this.#writtenBytes === this.sizeInBytes) return
     const from = this.#writtenBytes - tail.start
@@ -492,7 +492,7 @@ export abstract class IndexFile {
   resize(bytes: number): boolean {
     const file = this.#writableFile()
     const length = this.#checkedLength(bytes)
-    this.#writeOut()
+    this.#writeTail()
     this.#length = length
     if (length === this.#fileLength) return false
     file.truncate(length)
@@ -548,7 +548,7 @@ export abstract class IndexFile {
   /** Writes all entries, and returns the file whose sync makes them durable. */
   fileToFlush(): OpenFile | undefined {
     if (!this.writable) return undefined
-    this.#writeOut()
+    this.#writeTail()
     return this.#writableFile()
   }
 

@@ -137,8 +137,8 @@ export class SegmentIndexes {
     } catch (error) {
       // If the records themselves are damaged, the rebuild is committed anyway, so that the files
       // are as Kafka leaves them.
-      const isOurs = error instanceof StorageIoError || error instanceof LossNotAcceptedError
-      if (isDataError(error) && !isOurs) finish()
+      const isIoOrRefusal = error instanceof StorageIoError || error instanceof LossNotAcceptedError
+      if (isDataError(error) && !isIoOrRefusal) finish()
       throw error
     }
     finish()

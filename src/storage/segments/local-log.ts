@@ -3,7 +3,7 @@ import assert from 'node:assert'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { locateOffset, type OffsetMetadata } from './fetch.ts'
-import { deleteSegments, removeSegmentFiles, takeOutEmpty } from './files.ts'
+import { deleteSegments, removeSegmentFiles, detachEmptySegment } from './files.ts'
 import { LogSegment, type SegmentContext } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import type { TimestampOffset } from './time-index.ts'
@@ -109,14 +109,14 @@ export class LocalLog {
    * @param defersIndexSync whether the indexes are left to a later flush, as far as a recovery
    * would rebuild them
    */
-  roll(base: bigint, leavesIndexes = false): void {
+  roll(base: bigint, defersIndexSync = false): void {
     const active = this.activeSegment
-    if (active.baseOffset === base) takeOutEmpty(this.context, this.segments, active)
+    if (active.baseOffset === base) detachEmptySegment(this.context, this.segments, active)
     else {
       removeSegmentFiles(this.context, base, '')
       active.onBecomeInactiveSegment()
       for (const segment of this.segments.range(this.#recoveryPoint)) {
-        if (leavesIndexes && !this.#isFlushed) segment.file.sync()
+        if (defersIndexSync && !this.#isFlushed) segment.file.sync()
         else segment.flush()
       }
     }
@@ -160,11 +160,11 @@ export class LocalLog {
    * it in advance
    */
   truncateTo(offset: bigint, largest?: TimestampOffset): readonly LogSegment[] {
-    const doomed = this.segments.all.filter(({ baseOffset }) => baseOffset > offset)
-    this.#deleteFromEnd(doomed)
+    const toDelete = this.segments.all.filter(({ baseOffset }) => baseOffset > offset)
+    this.#deleteFromEnd(toDelete)
     this.activeSegment.truncateTo(offset, largest)
     this.updateLogEndOffset(offset)
-    return doomed
+    return toDelete
   }
 
   /**
@@ -172,11 +172,11 @@ export class LocalLog {
    * again, because removing a large file is faster than truncating it.
    */
   truncateToBase(base: bigint): readonly LogSegment[] {
-    const doomed = this.segments.range(base)
-    this.#deleteFromEnd(doomed)
+    const toDelete = this.segments.range(base)
+    this.#deleteFromEnd(toDelete)
     this.#addSegment(base)
     this.updateLogEndOffset(base)
-    return doomed.slice(1)
+    return toDelete.slice(1)
   }
 
   /**
@@ -184,22 +184,22 @@ export class LocalLog {
    * @param previousStart the log start offset until now. The segments that end below it are deleted
    * first, because a crash must not leave a log that ends before its start.
    */
-  truncateFullyAndStartAt(offset: bigint, formerStart: bigint): void {
+  truncateFullyAndStartAt(offset: bigint, previousStart: bigint): void {
     const { all } = this.segments
-    const at = all.findLastIndex(({ baseOffset }) => baseOffset < formerStart)
+    const at = all.findLastIndex(({ baseOffset }) => baseOffset < previousStart)
     // The segment's end only decides the order of the deletions, and a bad sector must not keep a
     // replica from discarding its segments.
-    const reaches = (bestEffort(() => all[at]?.readNextOffset()) ?? formerStart) >= formerStart
+    const reaches = (bestEffort(() => all[at]?.readNextOffset()) ?? previousStart) >= previousStart
     const below = all.slice(0, Math.max(0, reaches ? at : at + 1))
     this.#deleteFromEnd([...all.slice(below.length), ...below.toReversed()])
     this.#addSegment(offset)
     this.updateLogEndOffset(offset)
   }
 
-  #deleteFromEnd(doomed: readonly LogSegment[]): void {
+  #deleteFromEnd(toDelete: readonly LogSegment[]): void {
     this.#truncationCount++
-    if (doomed.length === 0) return
-    deleteSegments(this.segments, [...doomed].reverse())
+    if (toDelete.length === 0) return
+    deleteSegments(this.segments, [...toDelete].reverse())
     this.context.fs.syncDirectory(this.context.dir)
   }
 

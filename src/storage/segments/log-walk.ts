@@ -234,8 +234,8 @@ export class LogWalk {
    * Consumes the intact batches that are already in the buffer, as long as `take` returns true. The
    * next {@link advance} examines whatever stopped it.
    */
-  passBuffered(take: (batch: RecordBatch) => boolean): void {
-    if (!this.hasGivenUp) this.#scanner.passBuffered(take)
+  consumeBuffered(take: (batch: RecordBatch) => boolean): void {
+    if (!this.hasGivenUp) this.#scanner.consumeBuffered(take)
   }
 
   /** The batch that {@link advance} has found. It is valid until the walk continues. */
@@ -276,11 +276,11 @@ export class LogWalk {
       return this.#unreadable(position, { kind: 'size', error })
     }
     if (!isComplete) return this.#unreadable(position, undefined)
-    if (scanner.isRecordBatch && (this.#options.read === 'headers' || scanner.provesCrc()))
+    if (scanner.isRecordBatch && (this.#options.read === 'headers' || scanner.hasVerifiedCrc()))
       return undefined
     const { batch } = this
     const problem = headerProblem(batch) ?? this.#crcProblem(batch)
-    return problem && this.#pass(batch, position, problem)
+    return problem && this.#skipDamaged(batch, position, problem)
   }
 
   #crcProblem(batch: Batch): LogProblem | undefined {
@@ -296,7 +296,11 @@ export class LogWalk {
    * Skips a batch that has a problem: to where it claims to end, or to the next intact batch if
    * that claim is false.
    */
-  #pass(batch: Batch, position: number, problem: LogProblem): DamagedBatch | UnreadableRange {
+  #skipDamaged(
+    batch: Batch,
+    position: number,
+    problem: LogProblem,
+  ): DamagedBatch | UnreadableRange {
     const end = position + batch.sizeInBytes
     if (this.#options.trustSizes === true) {
       return { kind: 'damaged', batch, position, end, problem }
@@ -427,12 +431,12 @@ export class LogWalk {
     if (next === 'batch') {
       return { kind: 'incomplete', error: this.#error(position, `${bytes} bytes are not a batch`) }
     }
-    if (next === 'unknown') return { kind: 'given-up', error: this.#tooMuch(position) }
+    if (next === 'unknown') return { kind: 'given-up', error: this.#tooMuchDamageError(position) }
     const message = `the last ${bytes} bytes are an incomplete batch`
     return { kind: 'incomplete', error: this.#error(position, message, endHint(isTail)) }
   }
 
-  #tooMuch(position: number): CorruptBatchError {
+  #tooMuchDamageError(position: number): CorruptBatchError {
     return this.#error(
       position,
       `there is too much damage: the search for batches in the last ${this.end - position} bytes was given up`,
@@ -447,7 +451,7 @@ export class LogWalk {
       kind: 'unreadable',
       position,
       end,
-      problem: { kind: 'given-up', error: this.#tooMuch(position) },
+      problem: { kind: 'given-up', error: this.#tooMuchDamageError(position) },
       next: 'unknown',
       searchedTo: position,
       isTail: false,
@@ -537,13 +541,13 @@ export function headerProblem(batch: Batch): LogProblem | undefined {
     )
     return { kind: 'magic', error }
   }
-  const least =
+  const minBytes =
     magic === MAGIC_VALUE_V2
       ? RECORD_BATCH_OVERHEAD
       : LEGACY_LENGTHS_BYTES + (magic === 0 ? LEGACY_HEADER_V0_BYTES : LEGACY_HEADER_V1_BYTES)
-  if (sizeInBytes >= least) return undefined
+  if (sizeInBytes >= minBytes) return undefined
   const error = new CorruptBatchError(
-    `a batch of magic ${magic} has ${sizeInBytes} bytes, but needs at least ${least}`,
+    `a batch of magic ${magic} has ${sizeInBytes} bytes, but needs at least ${minBytes}`,
     batch.place,
   )
   return { kind: 'size', error }

@@ -31,7 +31,7 @@ import { judgeEnd, judgeGap, UNKNOWN_GAP } from './loss-rules.ts'
 import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
 
 /** The evidence in the file names of a partition directory. */
-export interface ProvingFiles {
+export interface LossEvidenceFiles {
   /**
    * The base offsets of the segments that have an offset index but no `.log`, in ascending order.
    */
@@ -61,7 +61,7 @@ export interface ProvenLoss {
  * Extracts the evidence from the names in a partition directory.
  * @param logStartOffset the stored log start offset; the segments below it were deleted on purpose
  */
-export function provingFilesIn(names: readonly string[], logStartOffset = 0n): ProvingFiles {
+export function lossEvidenceIn(names: readonly string[], logStartOffset = 0n): LossEvidenceFiles {
   const offsetsOf = (suffix: string): bigint[] => offsetsOfFiles(names, suffix)
   const bases = offsetsOf(LOG_SUFFIX)
   // Retention and compaction rename a `.log` before its indexes, so a `.log.deleted` explains an
@@ -95,7 +95,7 @@ export class LossProof {
   readonly #closedAt: bigint | undefined
   #lostSegments: readonly bigint[]
 
-  constructor(fs: FileSystem, dir: string, files: ProvingFiles) {
+  constructor(fs: FileSystem, dir: string, files: LossEvidenceFiles) {
     this.#fs = fs
     this.#dir = dir
     this.#newestSnapshot = files.newestSnapshot
@@ -110,7 +110,7 @@ export class LossProof {
    */
   findInGap(from: bigint, to: bigint, segment?: bigint): ProvenLoss | undefined {
     if (from >= to) return undefined
-    const isOwn = segment !== undefined && this.#lastNamed(segment, to) >= from
+    const isOwn = segment !== undefined && this.#lastIndexedOffset(segment, to) >= from
     const indexed = isOwn
       ? segment
       : this.#lostSegments.find((base) => base >= from && base < to && this.#lacksLog(base))
@@ -131,29 +131,29 @@ export class LossProof {
     const lost = this.#lostSegments.findLast(
       (base) =>
         base >= nextOffset &&
-        (base > nextOffset || this.#lastNamed(base) >= base) &&
+        (base > nextOffset || this.#lastIndexedOffset(base) >= base) &&
         this.#lacksLog(base),
     )
     const isDamaged = after !== undefined && !isTornTail(after)
     // After a crash an index may be ahead of its log, or left from before a truncation.
     const closedAt = (isDamaged ? this.#newestSnapshot : this.#closedAt) ?? 0n
     const wasClosedLater = closedAt > nextOffset
-    const isNamed = (): boolean =>
+    const isIndexed = (): boolean =>
       after?.kind === 'unreadable' && after.next !== 'zeros'
         ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
-        : this.#lastNamed(segment, closedAt) >= nextOffset
+        : this.#lastIndexedOffset(segment, closedAt) >= nextOffset
     const hasLostSegment = lost !== undefined
     const { fate } = judgeEnd({
       wasClosedLater,
       hasLostSegment,
-      isShown: hasLostSegment || (wasClosedLater && (isDamaged || isNamed())),
+      hasLaterData: hasLostSegment || (wasClosedLater && (isDamaged || isIndexed())),
       checkpoints: 'none',
       isCommitted: false,
       mayBeCutInBatch: false,
       hasLaterProducer: false,
     })
     if (fate !== 'lost') return undefined
-    const last = highest(nextOffset, closedAt - 1n, lost, lost && this.#lastNamed(lost))
+    const last = highest(nextOffset, closedAt - 1n, lost, lost && this.#lastIndexedOffset(lost))
     const what = `the offsets from ${nextOffset} on`
     const loss = this.#loss(lost ?? segment, { first: nextOffset, last }, what)
     if (!isDamaged) return loss
@@ -178,7 +178,7 @@ export class LossProof {
    * damaged. The sign is that the batch would end exactly where the log was closed if it began at
    * `expectedOffset`.
    */
-  isMovedUp(
+  hasDamagedBaseOffset(
     segment: bigint,
     batch: Pick<Batch, 'baseOffset' | 'lastOffset' | 'maxTimestamp'>,
     expectedOffset: bigint,
@@ -239,7 +239,7 @@ export class LossProof {
    * Returns the highest offset under `below` that the indexes of a segment name, or -1 if there is
    * none.
    */
-  #lastNamed(baseOffset: bigint, below = MAX_INT64): bigint {
+  #lastIndexedOffset(baseOffset: bigint, below = MAX_INT64): bigint {
     const newest = this.#lastTime(baseOffset)
     const isUsed = newest !== undefined && newest.timestamp > 0n && newest.offset < below
     return highest(isUsed ? newest.offset : -1n, this.#lastEntry(baseOffset, below)?.offset)

@@ -31,7 +31,7 @@ export type Evidence =
   | 'high-watermark'
   | 'directory'
 
-export interface Verdict {
+export interface LossVerdict {
   /**
    * `removed` means removed on purpose. `unknown` means that a loss is neither proven nor ruled
    * out.
@@ -40,9 +40,9 @@ export interface Verdict {
   readonly evidence: Evidence
 }
 
-const lost = (evidence: Evidence): Verdict => ({ fate: 'lost', evidence })
-const removed = (evidence: Evidence): Verdict => ({ fate: 'removed', evidence })
-const unknown = (evidence: Evidence): Verdict => ({ fate: 'unknown', evidence })
+const lost = (evidence: Evidence): LossVerdict => ({ fate: 'lost', evidence })
+const removed = (evidence: Evidence): LossVerdict => ({ fate: 'removed', evidence })
+const unknown = (evidence: Evidence): LossVerdict => ({ fate: 'unknown', evidence })
 
 /** The facts about the offsets between the log start offset and the first segment. */
 export interface StartFacts {
@@ -67,7 +67,7 @@ export interface StartFacts {
  * Judges the offsets before the first segment, when an index or the leader epochs show that the log
  * began earlier.
  */
-export function judgeStart({ isIndexed, isCheckpointed, hasSnapshot }: StartFacts): Verdict {
+export function judgeStart({ isIndexed, isCheckpointed, hasSnapshot }: StartFacts): LossVerdict {
   if (isIndexed) return lost('index')
   return isCheckpointed && hasSnapshot ? lost('epochs') : unknown('epochs-alone')
 }
@@ -166,7 +166,7 @@ export const UNKNOWN_GAP: GapFacts = {
  * The number of other nearby gaps from which a gap is attributed to compaction. A single other gap
  * may just be a second lost segment.
  */
-export const GAPS_OF_CLEANER = 2
+export const MIN_GAPS_FOR_COMPACTION = 2
 
 /**
  * Judges a gap between two segments. The first rule that applies decides, and proof of a loss takes
@@ -175,7 +175,7 @@ export const GAPS_OF_CLEANER = 2
  * A segment below the cleaner's checkpoint that is lost together with its indexes leaves the same
  * files as compaction does, so no rule finds it.
  */
-export function judgeGap(facts: GapFacts): Verdict {
+export function judgeGap(facts: GapFacts): LossVerdict {
   const { policy, checkpoint, snapshot, emptySegment, isNearRewritten, otherGapCount } = facts
   const { isNamedLater, isOnlyReplica, wasLeader } = facts
   const isInReplica = facts.isInReplica && policy !== 'compacted'
@@ -214,7 +214,7 @@ export function judgeGap(facts: GapFacts): Verdict {
   if (emptySegment !== 'none') return mayBeAdopted ? unproven : lost('policy')
   // Several gaps close together suggest that a follower has copied them from a topic that was once
   // compacted.
-  return otherGapCount < GAPS_OF_CLEANER ? lost('policy') : unproven
+  return otherGapCount < MIN_GAPS_FOR_COMPACTION ? lost('policy') : unproven
 }
 
 /** The facts about offsets after the last intact batch that some other file names. */
@@ -236,7 +236,7 @@ export interface EndFacts {
    * Whether such an index, the index of the last segment or damaged bytes show that the log
    * continued.
    */
-  readonly isShown: boolean
+  readonly hasLaterData: boolean
   /**
    * Whether the files are as a follower leaves them when it truncates inside a batch, and the
    * replica is not known to be in sync.
@@ -253,12 +253,13 @@ export interface EndFacts {
  * Judges the offsets after the last intact batch. A loss needs the evidence of two files, because
  * one alone may be wrong, or may be newer than the log in a copy of a running broker's directory.
  */
-export function judgeEnd(facts: EndFacts): Verdict {
-  const { checkpoints, isShown, mayBeCutInBatch, hasLaterProducer } = facts
+export function judgeEnd(facts: EndFacts): LossVerdict {
+  const { checkpoints, hasLaterData, mayBeCutInBatch, hasLaterProducer } = facts
   if (facts.wasClosedLater) {
-    const isProven = isShown || hasLaterProducer || (checkpoints === 'both' && !mayBeCutInBatch)
+    const isProven =
+      hasLaterData || hasLaterProducer || (checkpoints === 'both' && !mayBeCutInBatch)
     return isProven ? lost('closed') : unknown('cut-in-batch')
   }
   if (checkpoints === 'none') return facts.hasLostSegment ? lost('index') : unknown('index')
-  return (isShown ? lost : unknown)(facts.isCommitted ? 'high-watermark' : 'closed')
+  return (hasLaterData ? lost : unknown)(facts.isCommitted ? 'high-watermark' : 'closed')
 }

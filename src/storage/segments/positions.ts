@@ -55,7 +55,7 @@ export class SegmentPositions {
   readonly #log: LogFile
   #waypoints: Waypoints | undefined
   /** The callback that records waypoints for appended batches. */
-  #passAppended: ReturnType<Waypoints['passing']> | undefined
+  #recordAppended: ReturnType<Waypoints['recorderFor']> | undefined
 
   constructor(segment: SearchedSegment, log: LogFile) {
     this.#segment = segment
@@ -81,13 +81,13 @@ export class SegmentPositions {
    */
   noteAppended(batch: Batch, position: number, indexIntervalBytes: number): void {
     if (indexIntervalBytes < SPARSE_BYTES) return
-    this.#passAppended ??= (this.#waypoints ??= new Waypoints()).passing(batch.lastOffset)
-    this.#passAppended(batch, position)
+    this.#recordAppended ??= (this.#waypoints ??= new Waypoints()).recorderFor(batch.lastOffset)
+    this.#recordAppended(batch, position)
   }
 
   /** Forgets the waypoints, because the segment is truncated or recovered. */
   reset(): void {
-    this.#waypoints = this.#passAppended = undefined
+    this.#waypoints = this.#recordAppended = undefined
   }
 
   #scan(start: number, visit: VisitHeader): number {
@@ -101,10 +101,10 @@ export class SegmentPositions {
   find(offset: bigint, unpacks: boolean): BatchPosition | undefined {
     let found: BatchPosition | undefined
     const { waypoints } = this
-    const pass = waypoints?.passing(offset)
+    const recordPassed = waypoints?.recorderFor(offset)
     const start = Math.max(this.#positionFor(offset), waypoints?.positionFor(offset) ?? 0)
     this.#scan(start, (batch, position, scanner) => {
-      if (batch.lastOffset < offset) return void pass?.(batch, position)
+      if (batch.lastOffset < offset) return void recordPassed?.(batch, position)
       const isWrapper = batch instanceof LegacyBatch && batch.isCompressed
       const known = isWrapper && unpacks ? scanner.whole(batch) : batch
       const baseOffset = isWrapper && !unpacks ? offset : known.baseOffset
@@ -145,9 +145,10 @@ export class SegmentPositions {
     const readOnly = this.#segment.isReadOnly
     const entry = this.#segment.offsetIndex.lookup(offset, readOnly)
     if (!readOnly) return entry.position
-    const passed = this.waypoints?.positionFor(offset) ?? 0
-    const isBetter = entry.position > passed && this.#isBatchAt(entry.position, entry.offset)
-    return isBetter ? entry.position : passed
+    const waypointPosition = this.waypoints?.positionFor(offset) ?? 0
+    const isBetter =
+      entry.position > waypointPosition && this.#isBatchAt(entry.position, entry.offset)
+    return isBetter ? entry.position : waypointPosition
   }
 
   #isBatchAt(position: number, lastOffset: bigint): boolean {
@@ -247,7 +248,7 @@ export class Waypoints {
    * passes. After every `HEADERS_PER_STEP` batches it adds a waypoint and returns true, which is
    * when a stepwise search should yield.
    */
-  passing(offset: bigint): (batch: Batch, position: number) => boolean {
+  recorderFor(offset: bigint): (batch: Batch, position: number) => boolean {
     let count = 0
     let lastOffset = this.#before(offset)?.lastOffset ?? -1n
     return (batch, start) => {
@@ -270,13 +271,13 @@ export class Waypoints {
   ): Steps<void> {
     const start = Math.max(segment.indexedPosition(offset), this.positionFor(offset))
     const scanner = segment.scanner({ start, read: 'headers' })
-    const pass = this.passing(offset)
+    const recordPassed = this.recorderFor(offset)
     try {
       for (;;) {
         const { position } = scanner
         const batch = scanner.nextLazy()
         if (batch === undefined || batch.lastOffset >= offset) return
-        if (pass(batch, position)) yield
+        if (recordPassed(batch, position)) yield
       }
     } finally {
       scanner.close()

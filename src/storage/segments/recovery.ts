@@ -116,7 +116,7 @@ export function* recoverSegment(
       }
       if (position >= stepEnd) {
         yield
-        yield* params.producerState.shedExpired()
+        yield* params.producerState.removeExpiredIfMany()
         stepEnd = position + STEP_BYTES
       }
       const header = known?.headerAt(position)
@@ -161,9 +161,9 @@ export function* recoverSegment(
     if (!(error instanceof CorruptBatchError || error instanceof InvalidRecordError)) throw error
     reason = error.message
   }
-  verifiedLogs?.learn(logPath, size, validBytes)
+  verifiedLogs?.recordVerified(logPath, size, validBytes)
   if (validBytes === size && !hasProducers) {
-    verifiedLogs?.learnPlain(logPath, size, { latestEpoch: highestEpoch, endOffset })
+    verifiedLogs?.recordPlain(logPath, size, { latestEpoch: highestEpoch, endOffset })
   }
   return log.keepUpTo(validBytes, (bytes) => {
     beforeCut(bytes, reason)

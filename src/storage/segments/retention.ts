@@ -23,19 +23,19 @@ export interface RetainedLog {
  */
 function deletablePrefix(
   log: RetainedLog,
-  isDoomed: (segment: LogSegment, next: LogSegment | undefined) => boolean,
+  isDeletable: (segment: LogSegment, next: LogSegment | undefined) => boolean,
 ): readonly LogSegment[] {
-  const doomed: LogSegment[] = []
+  const deletable: LogSegment[] = []
   for (const [index, segment] of log.segments.entries()) {
     const next = log.segments[index + 1]
     const upperBound = next?.baseOffset ?? log.logEndOffset
-    if (log.highWatermark < upperBound || !isDoomed(segment, next)) break
+    if (log.highWatermark < upperBound || !isDeletable(segment, next)) break
     // This check comes after `isDeletable` on purpose. Kafka tests an empty last segment too, and
     // asking for its age creates its time index.
     if (next === undefined && segment.size === 0) break
-    doomed.push(segment)
+    deletable.push(segment)
   }
-  return doomed
+  return deletable
 }
 
 /** Returns the segments that lie wholly below the log start offset. */

@@ -7,7 +7,7 @@ import { getHeapStatistics } from 'node:v8'
 import { performance } from '../../base/platform/timers.ts'
 
 /** The heap budget per segment. An open segment uses about 5 KB. */
-const HEAP_BYTES_A_SEGMENT = 20_000
+const HEAP_BYTES_PER_SEGMENT = 20_000
 /**
  * The most segments of one log. It is limited because a log is closed in a single step, and a
  * `read_committed` fetch looks at all later segments.
@@ -17,7 +17,7 @@ const MAX_PER_LOG = 2000
  * The time for which the total number of segments is cached, because counting them visits every
  * log.
  */
-const COUNT_MS = 1000
+const RECOUNT_INTERVAL_MS = 1000
 /**
  * Each log may use `maxSegments / logCount` segments. Older logs can exceed that, having got their
  * share when there were fewer logs, so no log may roll a small segment once the total reaches this
@@ -35,28 +35,30 @@ const MAX_EXCESS = 1.25
  */
 export function segmentLimit(
   logs: ReadonlyMap<string, { readonly log: { readonly segments: readonly unknown[] } }>,
-  tell: (notice: Error) => void,
-  most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_SEGMENT,
+  warn: (notice: Error) => void,
+  maxSegments = getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_SEGMENT,
 ): (name: string) => (segmentCount: number) => boolean {
-  let isTold = false
+  let hasWarned = false
   let total = 0
   let countedAtMs = -Infinity
   const hasTooManySegments = (segmentCount: number): boolean => {
     if (segmentCount >= MAX_PER_LOG) return true
     if (segmentCount <= 2) return false
-    if (performance.now() - countedAtMs >= COUNT_MS) {
+    if (performance.now() - countedAtMs >= RECOUNT_INTERVAL_MS) {
       countedAtMs = performance.now()
       total = 0
       for (const { log } of logs.values()) total += log.segments.length
     }
-    return total >= (segmentCount > most / logs.size ? most : most * MAX_EXCESS)
+    return (
+      total >= (segmentCount > maxSegments / logs.size ? maxSegments : maxSegments * MAX_EXCESS)
+    )
   }
   return (name) => (segmentCount) => {
     if (!hasTooManySegments(segmentCount)) return false
-    if (!isTold) {
+    if (!hasWarned) {
       const limit = `${name} has ${segmentCount} segments, so new segments grow to 16 MiB whatever its configs say`
-      tell(new Error(`${limit}; raise its segment.ms and segment.bytes, or lower its retention`))
+      warn(new Error(`${limit}; raise its segment.ms and segment.bytes, or lower its retention`))
     }
-    return (isTold = true)
+    return (hasWarned = true)
   }
 }

@@ -56,9 +56,9 @@ export class LogSegments {
   }
 
   /** Removes several segments, like {@link remove}, but in one pass. */
-  removeAll(doomed: readonly LogSegment[]): void {
-    if (doomed.length === 0) return
-    const bases = new Set(doomed.map(({ baseOffset }) => baseOffset))
+  removeAll(toRemove: readonly LogSegment[]): void {
+    if (toRemove.length === 0) return
+    const bases = new Set(toRemove.map(({ baseOffset }) => baseOffset))
     this.#segments = this.#segments.filter(({ baseOffset }) => !bases.has(baseOffset))
   }
 

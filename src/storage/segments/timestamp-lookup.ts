@@ -10,7 +10,7 @@ import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { RemotePart } from '../files/mounts.ts'
 import type { LogSegment } from './segment.ts'
-import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
+import { pauseCheck, withDecompressed, type BatchCodecs } from './unpacking.ts'
 import { findUntrimmedTime } from './untrimmed-indexes.ts'
 
 /**
@@ -53,12 +53,15 @@ export interface TimestampLookupParams {
  * `timestamp`. Each segment opens its time index once for that, so that a search through thousands
  * of them is quick afterwards. Segments may be deleted between steps.
  */
-export function* learnTimestamps(segments: readonly LogSegment[], timestamp: bigint): Steps<void> {
+export function* loadMaxTimestamps(
+  segments: readonly LogSegment[],
+  timestamp: bigint,
+): Steps<void> {
   if (timestamp < 0n && timestamp !== MAX_TIMESTAMP) return
   for (const [i, segment] of [...segments].entries()) {
     if (segments.length > SEGMENTS_PER_STEP && i % SEGMENTS_PER_STEP === 0) yield
     if (segment.file.isClosed === true) continue
-    yield* segment.learnTimestamp()
+    yield* segment.loadMaxTimestamp()
     if (segment.largestTimestamp >= timestamp && timestamp !== MAX_TIMESTAMP) return
   }
 }
@@ -118,7 +121,7 @@ function* findFirstFrom(
     const found = yield* findOffsetInSteps(segment, timestamp, from, codecs)
     if (found !== undefined) return found
     from = later[at + 1]?.baseOffset
-    yield* learnTimestamps(later.slice(at + 1), timestamp)
+    yield* loadMaxTimestamps(later.slice(at + 1), timestamp)
   }
   return undefined
 }
@@ -154,7 +157,7 @@ function segmentsFrom(segments: readonly LogSegment[], offset: bigint): LogSegme
  */
 function* largestFrom(segment: LogSegment, offset: bigint, codecs?: BatchCodecs): Steps<bigint> {
   const start = segment.indexedPosition(highest(offset, segment.baseOffset))
-  const release = segment.file.hold?.()
+  const release = segment.file.pin?.()
   const scanner = segment.scanner({ start, read: 'headers' })
   let largest = -1n
   let headers = 0
@@ -203,7 +206,7 @@ function* findOffsetInSteps(
     .offset
   const from = indexed > startOffset ? indexed : startOffset
   const start = segment.indexedPosition(from)
-  const release = segment.file.hold?.()
+  const release = segment.file.pin?.()
   const scanner = segment.scanner({ start, read: 'headers' })
   let headers = 0
   try {
@@ -233,8 +236,8 @@ function findRecord(
   codecs: BatchCodecs | undefined,
   isWanted: (record: LogRecord) => boolean,
 ): Steps<Pick<LogRecord, 'timestamp' | 'offset'> | undefined> {
-  return withUnpacked(batch, codecs, function* (options) {
-    const isPauseDue = pauses(READ_PER_STEP)
+  return withDecompressed(batch, codecs, function* (options) {
+    const isPauseDue = pauseCheck(READ_PER_STEP)
     for (const record of batch.records(options)) {
       if (isWanted(record)) return { timestamp: record.timestamp, offset: record.offset }
       if (isPauseDue(record)) yield
@@ -250,7 +253,7 @@ function* findMaxTimestamp(
 ): Steps<OffsetForTimestamp | undefined> {
   const { timestamp, offset } = segment.maxTimestampSoFar
   const start = segment.indexedPosition(offset)
-  const release = segment.file.hold?.()
+  const release = segment.file.pin?.()
   const scanner = segment.scanner({ start, read: 'headers' })
   let headers = 0
   try {

@@ -109,7 +109,7 @@ interface EntryPlace {
  * The number of entries in a chunk, which is the unit in which the index is read and summarized.
  */
 const CHUNK_ENTRIES = 240
-const SCANNED = new Uint8Array(CHUNK_ENTRIES * ABORTED_TXN_BYTES)
+const CHUNK_BUFFER = new Uint8Array(CHUNK_ENTRIES * ABORTED_TXN_BYTES)
 const CHUNKS_PER_STEP = 20
 /**
  * The most entries with a marker offset that does not rise that one search accepts. A run of zeros
@@ -150,7 +150,7 @@ export class TransactionIndex {
    * would read to the end of the index while one long transaction stays open.
    */
   readonly #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
-  #notedCount = 0
+  #summarizedCount = 0
   /**
    * The number of summarized entries, from the first on, whose marker offsets rise, and the last of
    * those offsets.
@@ -209,14 +209,14 @@ export class TransactionIndex {
     const bytes = zeroedBuffer(ABORTED_TXN_BYTES)
     writeAbortedTxn(bytes, 0, txn)
     file.write(bytes, end)
-    this.#note(this.#entries++, txn)
+    this.#summarize(this.#entries++, txn)
     this.#lastOffset = txn.lastOffset
   }
 
   /** Adds entry `n` to the summaries, if it is the next one that they lack. */
-  #note(n: number, txn: Omit<AbortedTxn, 'producerId'>): void {
-    if (n !== this.#notedCount) return
-    this.#notedCount++
+  #summarize(n: number, txn: Omit<AbortedTxn, 'producerId'>): void {
+    if (n !== this.#summarizedCount) return
+    this.#summarizedCount++
     const { firstOffset, lastOffset, lastStableOffset } = txn
     if (n === this.#rising.count && lastOffset > this.#rising.marker) {
       this.#rising = { count: n + 1, marker: lastOffset }
@@ -233,11 +233,12 @@ export class TransactionIndex {
    * Summarizes the entries that no search has read yet, with a step for each 4,800, so that later
    * searches can skip most chunks.
    */
-  *survey(): Generator<void, void, void> {
-    while (this.#notedCount < this.#entries) {
-      let n = this.#notedCount
+  *summarizeAll(): Generator<void, void, void> {
+    while (this.#summarizedCount < this.#entries) {
+      let n = this.#summarizedCount
       const end = Math.min(n + CHUNKS_PER_STEP * CHUNK_ENTRIES, this.#entries)
-      for (const { bytes, at } of this.#places(n, end)) this.#note(n++, abortedTxnAt(bytes, at))
+      for (const { bytes, at } of this.#places(n, end))
+        this.#summarize(n++, abortedTxnAt(bytes, at))
       if (end < this.#entries) yield
     }
   }
@@ -246,16 +247,16 @@ export class TransactionIndex {
    * Updates the summaries after the index was truncated to `entries`. The chunks that stay whole
    * keep theirs.
    */
-  #keep(entries: number): void {
-    const chunkCount = Math.floor(Math.min(entries, this.#notedCount) / CHUNK_ENTRIES)
-    const wasNoted = entries <= this.#notedCount
+  #truncateSummaries(entries: number): void {
+    const chunkCount = Math.floor(Math.min(entries, this.#summarizedCount) / CHUNK_ENTRIES)
+    const wasSummarized = entries <= this.#summarizedCount
     this.#entries = entries
     this.#chunks.length = chunkCount
-    this.#notedCount = chunkCount * CHUNK_ENTRIES
-    const count = Math.min(this.#rising.count, this.#notedCount)
+    this.#summarizedCount = chunkCount * CHUNK_ENTRIES
+    const count = Math.min(this.#rising.count, this.#summarizedCount)
     const [last] = count === 0 ? [] : this.abortedTxns(count - 1)
     this.#rising = { count, marker: last?.lastOffset ?? -1n }
-    if (wasNoted) runToCompletion(this.survey())
+    if (wasSummarized) runToCompletion(this.summarizeAll())
   }
 
   /** Yields the entries in order, starting with entry number `first`. */
@@ -337,22 +338,22 @@ export class TransactionIndex {
     for (let n = this.#entryBefore(fetchOffset); n < this.#entries;) {
       const index = Math.floor(n / CHUNK_ENTRIES)
       const end = Math.min((index + 1) * CHUNK_ENTRIES, this.#entries)
-      const chunk = end <= this.#notedCount ? this.#chunks[index] : undefined
+      const chunk = end <= this.#summarizedCount ? this.#chunks[index] : undefined
       if (chunk !== undefined && chunk.leastFirstOffset >= upperBoundOffset) {
         if (chunk.greatestStableOffset >= upperBoundOffset) return { abortedTxns, isComplete: true }
         n = end
         continue
       }
-      const isPlain = chunk !== undefined && end <= this.#rising.count
+      const isOrdered = chunk !== undefined && end <= this.#rising.count
       const found =
-        isPlain && chunk.greatestStableOffset < upperBoundOffset
+        isOrdered && chunk.greatestStableOffset < upperBoundOffset
           ? this.#begunUpTo(upperBoundOffset, n, end)
           : this.#places(n, end)
       for (const { bytes, at } of found) {
         const first = bytes.getBigInt64(at + firstOffset)
         const stable = bytes.getBigInt64(at + lastStableOffset)
         const last = bytes.getBigInt64(at + lastOffset)
-        this.#note(n++, { firstOffset: first, lastOffset: last, lastStableOffset: stable })
+        this.#summarize(n++, { firstOffset: first, lastOffset: last, lastStableOffset: stable })
         checkOrder(last)
         if (first < upperBoundOffset && last >= fetchOffset) {
           abortedTxns.push(read(bytes, at))
@@ -374,14 +375,14 @@ export class TransactionIndex {
    */
   #begunUpTo(offset: bigint, first: number, end: number): Iterable<EntryPlace> {
     const length = (end - first) * ABORTED_TXN_BYTES
-    if (this.#file?.read(SCANNED, 0, length, first * ABORTED_TXN_BYTES) !== length)
+    if (this.#file?.read(CHUNK_BUFFER, 0, length, first * ABORTED_TXN_BYTES) !== length)
       return this.#places(first, end)
-    const bytes = new DataView(SCANNED.buffer)
-    const most = Number(offset)
+    const bytes = new DataView(CHUNK_BUFFER.buffer)
+    const maxFirstOffset = Number(offset)
     const found = []
     for (let at = 0; at < length; at += ABORTED_TXN_BYTES) {
       const field = at + ABORTED_TXN_LAYOUT.firstOffset
-      if (bytes.getInt32(field) * 2 ** 32 + bytes.getUint32(field + 4) <= most)
+      if (bytes.getInt32(field) * 2 ** 32 + bytes.getUint32(field + 4) <= maxFirstOffset)
         found.push({ bytes, at })
     }
     return found
@@ -396,7 +397,7 @@ export class TransactionIndex {
   #entryBefore(offset: bigint): number {
     const marker = zeroedBuffer(BigInt64Array.BYTES_PER_ELEMENT)
     const { count } = this.#rising
-    let [before, after] = [0, count < this.#notedCount ? count : this.#entries]
+    let [before, after] = [0, count < this.#summarizedCount ? count : this.#entries]
     while (after - before > CHUNK_ENTRIES) {
       const middle = (before + after) >> 1
       const position = middle * ABORTED_TXN_BYTES + ABORTED_TXN_LAYOUT.lastOffset
@@ -412,7 +413,7 @@ export class TransactionIndex {
   truncateTo(offset: bigint): void {
     // Entries that have not been read yet may be out of order, so the scan then starts at the
     // first.
-    let kept = this.#notedCount === this.#entries ? this.#entryBefore(offset) : 0
+    let kept = this.#summarizedCount === this.#entries ? this.#entryBefore(offset) : 0
     let lastKept: bigint | undefined
     for (const { lastOffset } of this.abortedTxns(kept)) {
       if (lastOffset >= offset) {
@@ -434,7 +435,7 @@ export class TransactionIndex {
   #truncateToEntries(entries: number): void {
     this.unshare()
     this.#file?.truncate(entries * ABORTED_TXN_BYTES)
-    this.#keep(entries)
+    this.#truncateSummaries(entries)
   }
 
   /**
@@ -459,7 +460,7 @@ export class TransactionIndex {
           { file: this.#path, position, offset: txn.lastOffset },
         )
       }
-      this.#note(position / ABORTED_TXN_BYTES, txn)
+      this.#summarize(position / ABORTED_TXN_BYTES, txn)
       position += ABORTED_TXN_BYTES
     }
   }
@@ -480,7 +481,7 @@ export class TransactionIndex {
   close(): void {
     this.#file?.close()
     this.#file = undefined
-    this.#keep(0)
+    this.#truncateSummaries(0)
   }
 
   updatePath(path: string): void {

@@ -47,13 +47,13 @@ export const COMPRESSED_PER_STEP = 16 * 1024
  * to yield: after the work of `recordsPerStep` records. Each header, and each 4 KiB of data, counts
  * as one more record.
  */
-export function pauses(most: number): (record: LogRecord) => boolean {
+export function pauseCheck(recordsPerStep: number): (record: LogRecord) => boolean {
   let work = 0
   return ({ key, value, headers }) => {
     let bytes = (key?.length ?? 0) + (value?.length ?? 0)
     for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
     work += 1 + headers.length + (bytes >>> 12)
-    if (work < most) return false
+    if (work < recordsPerStep) return false
     work = 0
     return true
   }
@@ -65,7 +65,7 @@ export function pauses(most: number): (record: LogRecord) => boolean {
  * that is large before or after decompression.
  * @param use must keep no record after it returns, because the memory may then be freed
  */
-export function* withUnpacked<Result>(
+export function* withDecompressed<Result>(
   batch: Batch,
   codecs: BatchCodecs | undefined,
   use: (options: ReadRecordsOptions) => Steps<Result>,

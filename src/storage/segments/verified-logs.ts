@@ -53,7 +53,7 @@ export type HeaderSource = (path: string, size: number) => VerifiedHeaders | und
  */
 export class VerifiedLogs {
   readonly #verifiedTo = new Map<string, number>()
-  readonly #kept = new Map<string, KeptHeaders>()
+  readonly #kept = new Map<string, CachedHeaders>()
   readonly #plain = new Map<string, PlainLog>()
   readonly #ahead: HeaderSource | undefined
   #headerBytes = 0
@@ -80,7 +80,7 @@ export class VerifiedLogs {
    * Records that the file at `path`, of `size` bytes, is intact up to the position `verifiedTo`.
    * The record also holds after the file is truncated there.
    */
-  learn(path: string, size: number, verifiedTo: number): void {
+  recordVerified(path: string, size: number, verifiedTo: number): void {
     const key = keyOf(path, size)
     this.#verifiedTo.set(key, verifiedTo)
     if (verifiedTo === size) return
@@ -90,7 +90,7 @@ export class VerifiedLogs {
   }
 
   /** Records that the whole file at `path`, of `size` bytes, is intact and has no producer ids. */
-  learnPlain(path: string, size: number, plain: PlainLog): void {
+  recordPlain(path: string, size: number, plain: PlainLog): void {
     this.#plain.set(keyOf(path, size), plain)
   }
 
@@ -110,7 +110,7 @@ export class VerifiedLogs {
   ): { readonly known: VerifiedHeaders; readonly keep: HeaderSink } {
     const kept = this.#kept.get(keyOf(path, size))
     if (kept !== undefined) return { known: kept.reader(), keep: () => undefined }
-    const fresh = new KeptHeaders(start)
+    const fresh = new CachedHeaders(start)
     this.#kept.set(keyOf(path, size), fresh)
     const known = this.#ahead?.(path, size) ?? NOTHING_KNOWN
     let isOpen = true
@@ -138,7 +138,7 @@ type HeaderSink = (header: Buffer, position: number) => void
 const NOTHING_KNOWN: VerifiedHeaders = { headerAt: () => undefined }
 
 /** The cached headers of consecutive batches, packed into a few buffers. */
-class KeptHeaders {
+class CachedHeaders {
   readonly #pieces: Buffer[] = []
   /** The number of bytes that are used in the last buffer. */
   #used = 0

@@ -12,7 +12,7 @@ import type { TransferTarget } from './target.ts'
 import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 
 /** The number of chunks in flight: one is read while the other is written. */
-const MAX_UNDERWAY = 2
+const MAX_IN_FLIGHT = 2
 /**
  * The longest time without yielding to the event loop, which a receiver that accepts everything at
  * once must not block.
@@ -99,7 +99,7 @@ export function shortFileError(
 
 class Copier {
   readonly #target: TransferTarget
-  #underway = 0
+  #inFlight = 0
   #onRoom: (() => void) | undefined
   readonly #yieldIfDue = yieldEvery(MAX_STRETCH_MS)
 
@@ -113,7 +113,7 @@ class Copier {
 
   /** Waits until another chunk may be read. */
   async roomForOne(): Promise<void> {
-    await this.#waitUntil(MAX_UNDERWAY - 1)
+    await this.#waitUntil(MAX_IN_FLIGHT - 1)
     await this.#yieldIfDue()
   }
 
@@ -128,10 +128,10 @@ class Copier {
    * stream has accepted them, which may be after the transfer was cancelled
    */
   send(bytes: Uint8Array, buffer: Buffer | undefined): void {
-    this.#underway++
+    this.#inFlight++
     this.#target.bytesSent += bytes.length
     this.#target.stream.write(bytes, (error) => {
-      this.#underway--
+      this.#inFlight--
       if (error != null) {
         this.#target.bytesSent -= bytes.length
         this.#target.lose(error)
@@ -149,8 +149,8 @@ class Copier {
     return shortFileError(file, end, expected, this.#target.bytesSent)
   }
 
-  async #waitUntil(mostUnderway: number): Promise<void> {
-    while (this.#underway > mostUnderway && !this.isStopped) {
+  async #waitUntil(maxInFlight: number): Promise<void> {
+    while (this.#inFlight > maxInFlight && !this.isStopped) {
       await this.#target.until<void>((resolve) => {
         this.#onRoom = resolve
       })

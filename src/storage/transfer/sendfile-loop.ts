@@ -24,7 +24,7 @@ export type SendfilePart =
  * A command to the loop. A job's descriptors must stay open until its end is reported. Its bytes
  * belong to the loop, which frees them.
  */
-export type SendfileOrder =
+export type SendfileCommand =
   | {
       readonly kind: 'send'
       readonly id: number
@@ -55,12 +55,12 @@ const TURN_BYTES = 1024 * 1024
  * terminated.
  */
 const MAX_SLEEP_MS = 200
-const BELL_BYTES = 8
+const EVENTFD_BYTES = 8
 /**
  * Buffers of at least this size are freed explicitly, because the thread creates so few objects
  * that V8 may not collect garbage for many minutes.
  */
-const LEAST_FREED_BYTES = 1024
+const MIN_FREED_BYTES = 1024
 
 interface Job {
   readonly id: number
@@ -79,13 +79,13 @@ interface Job {
  */
 export class SendfileLoop {
   readonly #calls: SendfileCalls
-  readonly #bell: number
-  readonly #nextOrder: () => SendfileOrder | undefined
-  readonly #tell: (end: SendfileEnd) => void
+  readonly #wakeFd: number
+  readonly #nextCommand: () => SendfileCommand | undefined
+  readonly #onJobEnd: (end: SendfileEnd) => void
   #ready: Job[] = []
   #full: Job[] = []
   #polled = zeroedBuffer(POLL_ENTRY_BYTES * 16)
-  readonly #rung = zeroedBuffer(BELL_BYTES)
+  readonly #wakeCounter = zeroedBuffer(EVENTFD_BYTES)
   #isStopped = false
 
   /**
@@ -95,25 +95,25 @@ export class SendfileLoop {
    */
   constructor(params: {
     readonly calls: SendfileCalls
-    readonly bell: number
-    readonly nextOrder: () => SendfileOrder | undefined
-    readonly tell: (end: SendfileEnd) => void
+    readonly wakeFd: number
+    readonly nextCommand: () => SendfileCommand | undefined
+    readonly onJobEnd: (end: SendfileEnd) => void
   }) {
     this.#calls = params.calls
-    this.#bell = params.bell
-    this.#nextOrder = params.nextOrder
-    this.#tell = params.tell
+    this.#wakeFd = params.wakeFd
+    this.#nextCommand = params.nextCommand
+    this.#onJobEnd = params.onJobEnd
   }
 
-  take(order: SendfileOrder): void {
-    switch (order.kind) {
+  take(command: SendfileCommand): void {
+    switch (command.kind) {
       case 'send': {
-        const { id, socket, parts } = order
+        const { id, socket, parts } = command
         this.#ready.push({ id, socket, parts, part: 0, at: 0, bytesSent: 0 })
         break
       }
       case 'cancel':
-        this.#cancel(order.id)
+        this.#cancel(command.id)
         break
       case 'stop':
         this.#isStopped = true
@@ -186,8 +186,8 @@ export class SendfileLoop {
   }
 
   #end({ id, bytesSent, parts, part, at }: Job, outcome: SendfileEnd['outcome']): void {
-    this.#tell({ id, bytesSent, outcome, part, at })
-    for (const each of parts) if (each instanceof Uint8Array) freeBuffer(each, LEAST_FREED_BYTES)
+    this.#onJobEnd({ id, bytesSent, outcome, part, at })
+    for (const each of parts) if (each instanceof Uint8Array) freeBuffer(each, MIN_FREED_BYTES)
   }
 
   /**
@@ -199,7 +199,7 @@ export class SendfileLoop {
     const bytes = (jobs.length + 1) * POLL_ENTRY_BYTES
     if (this.#polled.length < bytes) this.#polled = zeroedBuffer(bytes * 2)
     const entries = this.#polled.subarray(0, bytes)
-    writePollEntry(entries, 0, this.#bell, POLLIN)
+    writePollEntry(entries, 0, this.#wakeFd, POLLIN)
     jobs.forEach((job, i) => {
       writePollEntry(entries, i + 1, job.socket, POLLOUT)
     })
@@ -210,15 +210,15 @@ export class SendfileLoop {
       if (polledEvents(entries, i + 1) === 0) this.#full.push(job)
       else this.#ready.push(job)
     })
-    if (polledEvents(entries, 0) !== 0) this.#takeOrders()
+    if (polledEvents(entries, 0) !== 0) this.#takeCommands()
   }
 
-  #takeOrders(): void {
+  #takeCommands(): void {
     // The eventfd is reset before the commands are read, so that a command that arrives in between
     // wakes the loop again.
-    readSync(this.#bell, this.#rung, 0, BELL_BYTES, null)
-    for (let order = this.#nextOrder(); order !== undefined; order = this.#nextOrder()) {
-      this.take(order)
+    readSync(this.#wakeFd, this.#wakeCounter, 0, EVENTFD_BYTES, null)
+    for (let command = this.#nextCommand(); command !== undefined; command = this.#nextCommand()) {
+      this.take(command)
     }
   }
 }

@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
-import type { SendfileEnd, SendfileOrder, SendfilePart } from './sendfile-loop.ts'
+import type { SendfileEnd, SendfileCommand, SendfilePart } from './sendfile-loop.ts'
 import type { SendfileAnswer, SendfileWorkerData } from './sendfile-worker.ts'
 import { Sendfile } from './sendfile.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
@@ -22,7 +22,7 @@ export interface SendfileJob {
 }
 
 /** The 8 bytes that are written to the eventfd to wake the thread from poll. */
-const RING = new Uint8Array(new BigUint64Array([1n]).buffer)
+const WAKE_SIGNAL = new Uint8Array(new BigUint64Array([1n]).buffer)
 
 /**
  * The main thread's handle of the one worker that sends files with sendfile(2), for all sockets
@@ -34,11 +34,11 @@ const RING = new Uint8Array(new BigUint64Array([1n]).buffer)
  */
 export class SendfileThread {
   readonly #native: Sendfile
-  readonly #bell: number
+  readonly #wakeFd: number
   readonly #worker: Worker
   readonly #jobs = new Map<number, (end: ThreadEnd) => void>()
   #nextId = 0
-  #isOver = false
+  #hasEnded = false
   #onReady: ((isReady: boolean) => void) | undefined
   /**
    * Resolves to true once the thread is running, and to false if it cannot make the system calls or
@@ -46,14 +46,14 @@ export class SendfileThread {
    */
   readonly ready: Promise<boolean>
 
-  private constructor(native: Sendfile, bell: number, entry: URL) {
+  private constructor(native: Sendfile, wakeFd: number, entry: URL) {
     this.#native = native
-    this.#bell = bell
+    this.#wakeFd = wakeFd
     this.ready = new Promise((resolve) => (this.#onReady = resolve))
-    const workerData: SendfileWorkerData = { bell }
+    const workerData: SendfileWorkerData = { wakeFd }
     this.#worker = new Worker(entry, { name: 'sendfile', workerData })
     this.#worker.on('message', (answer: SendfileAnswer) => {
-      this.#hear(answer)
+      this.#onAnswer(answer)
     })
     let cause: unknown
     this.#worker.on('error', (error) => {
@@ -77,19 +77,19 @@ export class SendfileThread {
     // eventfd.
     if ('bun' in process.versions || 'deno' in process.versions) return undefined
     const native = Sendfile.load()
-    const bell = native?.openBell()
-    if (native === undefined || bell === undefined) return undefined
+    const wakeFd = native?.openEventFd()
+    if (native === undefined || wakeFd === undefined) return undefined
     try {
-      return new SendfileThread(native, bell, entry)
+      return new SendfileThread(native, wakeFd, entry)
     } catch {
-      native.close(bell)
+      native.close(wakeFd)
       return undefined
     }
   }
 
   /** Whether the thread has ended, and accepts no more jobs. */
-  get isOver(): boolean {
-    return this.#isOver
+  get hasEnded(): boolean {
+    return this.#hasEnded
   }
 
   /**
@@ -98,7 +98,7 @@ export class SendfileThread {
    * socket is in blocking mode, or the thread has ended.
    */
   send(socket: number, parts: readonly SendfilePart[]): SendfileJob | undefined {
-    if (this.#isOver || !this.#native.isNonBlocking(socket)) return undefined
+    if (this.#hasEnded || !this.#native.isNonBlocking(socket)) return undefined
     const copies = this.#duplicate(socket, parts)
     if (copies === undefined) return undefined
     const id = this.#nextId++
@@ -111,11 +111,11 @@ export class SendfileThread {
       })
     })
     this.#worker.ref()
-    this.#order({ kind: 'send', id, socket: copies.socket, parts: copies.parts })
+    this.#sendCommand({ kind: 'send', id, socket: copies.socket, parts: copies.parts })
     return {
       end,
       cancel: () => {
-        if (this.#jobs.has(id)) this.#order({ kind: 'cancel', id })
+        if (this.#jobs.has(id)) this.#sendCommand({ kind: 'cancel', id })
       },
     }
   }
@@ -158,27 +158,27 @@ export class SendfileThread {
     return undefined
   }
 
-  #order(order: SendfileOrder): void {
-    if (this.#isOver) return
-    this.#worker.postMessage(order)
-    writeSync(this.#bell, RING)
+  #sendCommand(command: SendfileCommand): void {
+    if (this.#hasEnded) return
+    this.#worker.postMessage(command)
+    writeSync(this.#wakeFd, WAKE_SIGNAL)
   }
 
-  #hear(answer: SendfileAnswer): void {
+  #onAnswer(answer: SendfileAnswer): void {
     if (answer.kind === 'end') {
       this.#jobs.get(answer.end.id)?.(answer.end)
       return
     }
     this.#worker.unref()
-    if (answer.kind === 'unavailable') this.#isOver = true
+    if (answer.kind === 'unavailable') this.#hasEnded = true
     this.#onReady?.(answer.kind === 'ready')
   }
 
   #fail(cause: unknown): void {
-    this.#isOver = true
+    this.#hasEnded = true
     this.#onReady?.(false)
     process.off('exit', this.#stop)
-    this.#native.close(this.#bell)
+    this.#native.close(this.#wakeFd)
     for (const end of [...this.#jobs.values()]) end({ outcome: 'died', cause, bytesSent: 0 })
   }
 
@@ -187,6 +187,6 @@ export class SendfileThread {
    * delay.
    */
   readonly #stop = (): void => {
-    this.#order({ kind: 'stop' })
+    this.#sendCommand({ kind: 'stop' })
   }
 }

@@ -5,7 +5,7 @@
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Sendfile } from './sendfile.ts'
-import { SendfileLoop, type SendfileEnd, type SendfileOrder } from './sendfile-loop.ts'
+import { SendfileLoop, type SendfileEnd, type SendfileCommand } from './sendfile-loop.ts'
 
 /**
  * A message from the thread: first whether it can make the system calls, and then the end of each
@@ -19,7 +19,7 @@ export type SendfileAnswer =
 /** The `workerData` of the thread. */
 export interface SendfileWorkerData {
   /** The eventfd that wakes the thread for a new command. See {@link SendfileLoop}. */
-  readonly bell: number
+  readonly wakeFd: number
 }
 
 /**
@@ -27,28 +27,28 @@ export interface SendfileWorkerData {
  * jobs, the loop fetches the messages itself, because the event loop does not run.
  */
 function serve(port: NonNullable<typeof parentPort>): void {
-  const say = (answer: SendfileAnswer): void => {
+  const reply = (answer: SendfileAnswer): void => {
     port.postMessage(answer)
   }
   const calls = Sendfile.load()
   if (calls === undefined) {
-    say({ kind: 'unavailable' })
+    reply({ kind: 'unavailable' })
     return
   }
   const loop = new SendfileLoop({
     calls,
-    bell: (workerData as SendfileWorkerData).bell,
-    nextOrder: () =>
-      (receiveMessageOnPort(port) as { readonly message: SendfileOrder } | undefined)?.message,
-    tell: (end) => {
-      say({ kind: 'end', end })
+    wakeFd: (workerData as SendfileWorkerData).wakeFd,
+    nextCommand: () =>
+      (receiveMessageOnPort(port) as { readonly message: SendfileCommand } | undefined)?.message,
+    onJobEnd: (end) => {
+      reply({ kind: 'end', end })
     },
   })
-  port.on('message', (order: SendfileOrder) => {
-    loop.take(order)
+  port.on('message', (command: SendfileCommand) => {
+    loop.take(command)
     loop.run()
   })
-  say({ kind: 'ready' })
+  reply({ kind: 'ready' })
 }
 
 if (parentPort !== null) serve(parentPort)

@@ -91,7 +91,7 @@ export class Sendfile {
    * Opens an eventfd: a counter that poll can wait for, and that any thread raises by writing 8
    * bytes. Returns undefined on failure.
    */
-  openBell(): number | undefined {
+  openEventFd(): number | undefined {
     const fd = this.#calls.eventfd(0, EFD_FLAGS)
     return fd < 0 ? undefined : fd
   }

@@ -190,14 +190,14 @@ function socketFd(to: Writable): number | undefined {
  */
 const RESTART_MS = 60_000
 
-let shared: SendfileThread | undefined
+let sharedThread: SendfileThread | undefined
 let nextStartMs = 0
 
 /** The thread that all transfers share, started when it is first needed, and again after it has died. */
 async function readyThread(): Promise<SendfileThread | undefined> {
   if (performance.now() < nextStartMs) return undefined
-  if (shared === undefined || shared.isOver) shared = SendfileThread.start()
-  const thread = shared
+  if (sharedThread === undefined || sharedThread.hasEnded) sharedThread = SendfileThread.start()
+  const thread = sharedThread
   if (thread !== undefined && (await thread.ready)) return thread
   nextStartMs = performance.now() + RESTART_MS
   return undefined
@@ -232,7 +232,7 @@ async function sendfileParts(
   }
   if (typeof end.outcome === 'object' && end.bytesSent === 0) {
     const code = getSystemErrorName(-end.outcome.errno)
-    if (UNSUPPORTED.has(code)) return false
+    if (UNSUPPORTED_CODES.has(code)) return false
   }
   throw errorOf(end, target, parts)
 }
@@ -240,7 +240,7 @@ async function sendfileParts(
 /**
  * The error codes with which a file system, or a descriptor that is not a socket, refuses sendfile.
  */
-const UNSUPPORTED = new Set(['EINVAL', 'ENOSYS', 'EOPNOTSUPP', 'ENOTSUP', 'ENOTSOCK'])
+const UNSUPPORTED_CODES = new Set(['EINVAL', 'ENOSYS', 'EOPNOTSUPP', 'ENOTSUP', 'ENOTSOCK'])
 
 function partOf(part: LogSlice | Uint8Array): SendfilePart {
   if (part instanceof Uint8Array) return part
@@ -252,7 +252,7 @@ function partOf(part: LogSlice | Uint8Array): SendfilePart {
  * The error codes that mean a lost connection. Any other error of sendfile is attributed to the
  * file.
  */
-const LOST = new Set([
+const CONNECTION_LOST_CODES = new Set([
   'EPIPE',
   'ECONNRESET',
   'ETIMEDOUT',
@@ -274,7 +274,7 @@ function errorOf(
   if (typeof outcome === 'object') {
     const code = getSystemErrorName(-outcome.errno)
     const cause = Object.assign(new Error(`sendfile: ${code}`), { code })
-    if (slice !== undefined && !LOST.has(code))
+    if (slice !== undefined && !CONNECTION_LOST_CODES.has(code))
       return storageIoError('send', slice.file.path, cause)
     target.lose(cause)
     // Node also destroys a socket when one of its own writes fails in this way.

@@ -8,7 +8,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
+  BACKUP_DIR_PREFIX,
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
   PARTITION_LOCK_NAME,
@@ -93,7 +93,7 @@ export const BACKUP_MANIFEST_NAME = 'manifest.json'
  */
 export const BACKUP_UNFINISHED_NAME = 'unfinished'
 
-const BACKUP_NAME = new RegExp(`^(${BACKUP_FOLDER_PREFIX}[\\dTZ+]+)(?:-(\\d+))?$`)
+const BACKUP_NAME = new RegExp(`^(${BACKUP_DIR_PREFIX}[\\dTZ+]+)(?:-(\\d+))?$`)
 /** The size up to which a changed side file is kept whole, so that it can be read by itself. */
 const KEPT_WHOLE_BYTES = 64 * 1024
 
@@ -129,7 +129,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   readonly #created: BackupEntry[] = []
   /** The sizes that the changed files will have, by name, with null for a file that is removed. */
   readonly #sizesAfter = new Map<string, number | null>()
-  #folderIsThere = false
+  #dirIsThere = false
   /** Whether the pointer is still missing, because the partition's disk had no space for it. */
   #lacksPointer = false
   #hasBegun = false
@@ -180,7 +180,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   begin(): void {
     if (!this.#isNeeded()) return
     try {
-      this.#makeFolder()
+      this.#makeDir()
       markUnfinished(this.below, this.#options.backupDir)
       this.#writeManifest()
     } catch (error) {
@@ -203,12 +203,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
   /** Removes the backup directory again, because nothing was changed after all. */
   discard(): void {
     const { backupDir } = this.#options
-    if (this.#folderIsThere) {
+    if (this.#dirIsThere) {
       for (const name of this.below.list(backupDir)) this.below.remove(join(backupDir, name))
       this.below.removeDirectory(backupDir)
     }
     if (this.#isElsewhere) removeBackupPointer(this.below, this.#dir, backupDir)
-    this.#folderIsThere = this.#lacksPointer = false
+    this.#dirIsThere = this.#lacksPointer = false
     this.#kept = []
   }
 
@@ -287,7 +287,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
       files: [...kept, ...this.#created].sort((a, b) => (a.file < b.file ? -1 : 1)),
       checkpoints,
     }
-    this.#makeFolder()
+    this.#makeDir()
     const text = `${JSON.stringify(manifest, null, 2)}\n`
     const path = join(backupDir, BACKUP_MANIFEST_NAME)
     replaceFile(this.below, path, Buffer.from(text))
@@ -337,7 +337,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     if (bytes === 0) return { ...entry, kept: null }
     if (this.#isZero(path, from, from + bytes)) return { ...entry, kept: null, zeros: true }
     const kept = from === 0 ? file : `${file}.from-${from}`
-    this.#makeFolder()
+    this.#makeDir()
     const to = join(this.#options.backupDir, kept)
     if (from > 0) this.#copyRange(path, to, from, from + bytes)
     else if (inPlace || !this.#link(path, to)) this.#copyWhole(path, to, bytes)
@@ -345,12 +345,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
     return { ...entry, kept }
   }
 
-  #makeFolder(): void {
-    if (this.#folderIsThere) return
+  #makeDir(): void {
+    if (this.#dirIsThere) return
     if (this.#isElsewhere) this.#writePointerIfRoom()
     makeDurableDirectory(this.below, this.#options.backupDir)
     limitPermissions(this.#options.backupDir, { original: this.#dir })
-    this.#folderIsThere = true
+    this.#dirIsThere = true
   }
 
   #isZero(path: string, from: number, end: number): boolean {
@@ -452,13 +452,13 @@ export function compareBackups(a: string, b: string): number {
  * @param now the time in milliseconds since 1970
  * @param partitionDir the partition directory, whose backups and pointers to backups count too
  */
-export function backupFolderIn(
+export function backupDirIn(
   fs: FileSystem,
   parent: string,
   now: bigint,
   partitionDir: string = parent,
 ): string {
-  const own = BACKUP_FOLDER_PREFIX + isoTime(now).replace(/\.\d+/, '').replaceAll(/[-:]/g, '')
+  const own = BACKUP_DIR_PREFIX + isoTime(now).replace(/\.\d+/, '').replaceAll(/[-:]/g, '')
   const newest = [...new Set([parent, partitionDir])]
     .filter((dir) => fs.stat(dir)?.isDirectory === true)
     .flatMap((dir) => [...fs.list(dir), ...backupsElsewhere(fs, dir).map((it) => basename(it))])

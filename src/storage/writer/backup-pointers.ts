@@ -5,13 +5,13 @@
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX, TMP_SUFFIX } from '../files/names.ts'
+import { BACKUP_DIR_PREFIX, BACKUP_POINTER_PREFIX, TMP_SUFFIX } from '../files/names.ts'
 
 const MAX_POINTER_BYTES = 64 * 1024
 
 /** Returns the path of the pointer to a backup. Its name has the backup's time and number. */
 function pointerPath(partitionDir: string, backupDir: string): string {
-  const name = basename(backupDir).replace(BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX)
+  const name = basename(backupDir).replace(BACKUP_DIR_PREFIX, BACKUP_POINTER_PREFIX)
   return join(partitionDir, name)
 }
 
@@ -22,7 +22,7 @@ export function writeBackupPointer(fs: FileSystem, partitionDir: string, backupD
 
 /** Removes the pointer to a backup, and its `.tmp` file, if they exist. */
 export function removeBackupPointer(fs: FileSystem, partitionDir: string, backupDir: string): void {
-  if (!basename(backupDir).startsWith(BACKUP_FOLDER_PREFIX)) return
+  if (!basename(backupDir).startsWith(BACKUP_DIR_PREFIX)) return
   const path = pointerPath(partitionDir, backupDir)
   const present = [path, path + TMP_SUFFIX].filter((each) => fs.exists(each))
   for (const each of present) fs.remove(each)

@@ -8,7 +8,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-bui
 import { BatchPlaces } from '../../records/batch-places.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { findEncodeLoop } from '../../records/encode-loop.ts'
-import { namingInput } from '../../records/input-place.ts'
+import { withInputPlace } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/sequences.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -207,7 +207,7 @@ export class BatchAppender {
     const memory = this.#memory
     const places = this.#places
     this.#places = new BatchPlaces()
-    const explain = (error: unknown): unknown => namingInput(error, (at) => places.at(at), count)
+    const explain = (error: unknown): unknown => withInputPlace(error, (at) => places.at(at), count)
     this.#nextSequence = incrementSequence(this.#nextSequence, count)
     builder.buildInPool((bytes) =>
       this.#push({ bytes, count, memory, explain, trustsChecksum: true }),

@@ -10,7 +10,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { isPlain } from '../../base/text/options.ts'
+import { isPlainObject } from '../../base/text/options.ts'
 import { END_CHECKPOINT_NAMES } from '../checkpoints/end-checkpoints.ts'
 import { knownEpochs, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
@@ -35,25 +35,25 @@ import {
 import { removeTree } from '../files/remove-tree.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
-import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+import { logDirOf, isLogDir } from '../locks/data-root.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
-import { lockDataRoot } from '../locks/root-lock.ts'
+import { lockLogDir } from '../locks/root-lock.ts'
 import {
   APPEND_BATCHES_NAME,
-  ITSELF,
-  keepingHint,
-  nameOfWork,
-  type UnfinishedWork,
+  OWN_DIR_ENTRY,
+  hintToKeepWork,
+  describeJournal,
+  type RollbackJournal,
 } from '../opening/unfinished.ts'
 import { LogWalk } from '../segments/log-walk.ts'
-import { LISTED_BATCH_BYTES, listedBatch } from './held-batches.ts'
-import type { RootSessionOptions } from './root-session.ts'
+import { BATCH_ENTRY_BYTES, batchEntryOf } from './held-batches.ts'
+import type { LogDirSessionOptions } from './root-session.ts'
 
 /**
  * The end of a log before an append, as the journal stores it. A partition that the append creates
  * is stored as null instead.
  */
-export interface ListedEnd {
+export interface JournaledEnd {
   /** The base offset of the active segment, in decimal. `bytes` is the size of that segment. */
   readonly segment: string
   readonly bytes: number
@@ -74,23 +74,23 @@ interface OldEnd {
  * created, and then removes its journal. The caller has the lock of the journal's directory.
  * @throws InvalidArgumentError before any change, if a partition has records of another writer
  */
-export function takeBackAppend(
+export function rollBackAppend(
   fs: FileSystem,
-  work: UnfinishedWork,
-  options: RootSessionOptions,
+  journal: RollbackJournal,
+  options: LogDirSessionOptions,
 ): void {
-  const ends = Object.keys(work.partitions).map((name) => oldEndOf(fs, work, name))
-  const root = isDataRoot(fs, work.dir) ? work.dir : dataRootOf(fs, work.dir)
-  const lock = root === undefined ? undefined : lockDataRoot(fs, root, options)
+  const ends = Object.keys(journal.partitions).map((name) => oldEndOf(fs, journal, name))
+  const logDir = isLogDir(fs, journal.dir) ? journal.dir : logDirOf(fs, journal.dir)
+  const lock = logDir === undefined ? undefined : lockLogDir(fs, logDir, options)
   try {
     const present = ends.filter(({ dir }) => isFolder(fs, dir))
-    const isOwn = ownBatchTest(fs, join(dirname(work.path), APPEND_BATCHES_NAME))
+    const isOwn = ownBatchTest(fs, join(dirname(journal.path), APPEND_BATCHES_NAME))
     for (const end of present) {
       refuseLiveWriter(fs, end.dir)
-      if (!hasOnlyOwn(fs, end, isOwn))
-        throw notTakenBack(
+      if (!hasOnlyJournaledBatches(fs, end, isOwn))
+        throw rollBackRefusedError(
           fs,
-          work,
+          journal,
           `${end.dir} has changed since it wrote from offset ${end.endOffset} on`,
         )
     }
@@ -98,17 +98,17 @@ export function takeBackAppend(
       ({ dir, isCreated, endOffset }) =>
         [basename(dir), isCreated ? undefined : endOffset] as const,
     )
-    if (root !== undefined) lowerCheckpoints(fs, root, new Map(offsets))
+    if (logDir !== undefined) lowerCheckpoints(fs, logDir, new Map(offsets))
     for (const end of present) {
       if (end.isCreated) removeTree(fs, end.dir)
-      else cutBack(fs, end)
+      else truncateToOldEnd(fs, end)
     }
-    fs.syncDirectory(work.dir)
+    fs.syncDirectory(journal.dir)
   } finally {
     lock?.release()
   }
-  fs.remove(work.path)
-  fs.syncDirectory(dirname(work.path))
+  fs.remove(journal.path)
+  fs.syncDirectory(dirname(journal.path))
 }
 
 export function refuseLiveWriter(fs: FileSystem, dir: string): void {
@@ -117,14 +117,14 @@ export function refuseLiveWriter(fs: FileSystem, dir: string): void {
 }
 
 /** Makes the error for a rollback that is refused. */
-export function notTakenBack(
+export function rollBackRefusedError(
   fs: FileSystem,
-  work: UnfinishedWork,
+  journal: RollbackJournal,
   reason: string,
 ): InvalidArgumentError {
   return new InvalidArgumentError(
-    `${nameOfWork(work)} in ${work.dir} is unfinished, and is not taken back: ${reason}`,
-    { file: work.dir, hint: keepingHint(fs, work) },
+    `${describeJournal(journal)} in ${journal.dir} is unfinished, and is not taken back: ${reason}`,
+    { file: journal.dir, hint: hintToKeepWork(fs, journal) },
   )
 }
 
@@ -135,20 +135,20 @@ export function isEntryName(name: string): boolean {
   return name === basename(name) && !['', '.', '..'].includes(name)
 }
 
-function oldEndOf(fs: FileSystem, work: UnfinishedWork, name: string): OldEnd {
-  const [dir, end] = [join(work.dir, name), work.partitions[name]]
+function oldEndOf(fs: FileSystem, journal: RollbackJournal, name: string): OldEnd {
+  const [dir, end] = [join(journal.dir, name), journal.partitions[name]]
   if (end === null && isEntryName(name))
     return { dir, isCreated: true, segment: 0n, bytes: 0, endOffset: 0n }
-  const { segment, bytes, endOffset } = isPlain(end) ? end : {}
+  const { segment, bytes, endOffset } = isPlainObject(end) ? end : {}
   const isOffset = (text: unknown): text is string => typeof text === 'string' && /^\d+$/.test(text)
   const isSize = typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= 0
   if (
-    !(name === ITSELF || isEntryName(name)) ||
+    !(name === OWN_DIR_ENTRY || isEntryName(name)) ||
     !isOffset(segment) ||
     !isOffset(endOffset) ||
     !isSize
   )
-    throw notTakenBack(fs, work, `${work.path} is damaged`)
+    throw rollBackRefusedError(fs, journal, `${journal.path} is damaged`)
   return { dir, isCreated: false, segment: BigInt(segment), bytes, endOffset: BigInt(endOffset) }
 }
 
@@ -159,12 +159,12 @@ type OwnBatchTest = (baseOffset: bigint, crc: number) => boolean
  */
 function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
   const bytes = fs.exists(path) ? fs.readFile(path, MAX_INT32) : Buffer.alloc(0)
-  const listed = new BigUint64Array(Math.floor(bytes.length / LISTED_BATCH_BYTES))
-    .map((_, n) => bytes.readBigUInt64BE(n * LISTED_BATCH_BYTES))
+  const journaled = new BigUint64Array(Math.floor(bytes.length / BATCH_ENTRY_BYTES))
+    .map((_, n) => bytes.readBigUInt64BE(n * BATCH_ENTRY_BYTES))
     .sort()
   return (baseOffset, crc) => {
-    const wanted = listedBatch(baseOffset, crc)
-    return listed[countWhile(listed.length, (n) => (listed[n] ?? 0n) < wanted)] === wanted
+    const wanted = batchEntryOf(baseOffset, crc)
+    return journaled[countWhile(journaled.length, (n) => (journaled[n] ?? 0n) < wanted)] === wanted
   }
 }
 
@@ -172,7 +172,7 @@ function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
  * Whether a log may be rolled back: its old end is where it was, and every intact batch after it is
  * in the journal, also beyond a hole that a power cut has left.
  */
-function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
+function hasOnlyJournaledBatches(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
   const bases = segmentBases(fs, end.dir)
   if (!end.isCreated) {
     // An empty active segment may be missing, because its name may not have reached the disk.
@@ -209,7 +209,7 @@ function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
  */
 export function lowerCheckpoints(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   ends: ReadonlyMap<string, bigint | undefined>,
 ): void {
   const names = [
@@ -217,7 +217,7 @@ export function lowerCheckpoints(
     CLEANER_OFFSET_CHECKPOINT_NAME,
     LOG_START_OFFSET_CHECKPOINT_NAME,
   ]
-  for (const path of names.map((name) => join(root, name))) {
+  for (const path of names.map((name) => join(logDir, name))) {
     const offsets = fs.exists(path) ? ifIntact(() => rereadOffsetCheckpoint(fs, path)) : undefined
     const changes = [...ends].filter(([name, end = -1n]) => (offsets?.get(name) ?? -1n) > end)
     if (changes.length > 0) setCheckpointedOffsets(fs, path, new Map(changes))
@@ -229,7 +229,7 @@ export function lowerCheckpoints(
  * has left with holes would not open without the user's consent. The indexes of the truncated
  * segment are removed, and the next writer or broker rebuilds them.
  */
-function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): void {
+function truncateToOldEnd(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): void {
   const path = join(dir, logFileName(segment))
   const size = fs.stat(path)?.size ?? 0
   const files = fs.list(dir).flatMap((name) => {
@@ -240,9 +240,9 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
     kind !== 'kraft-snapshot' && baseOffset > (kind === 'snapshot' ? endOffset : segment)
   // The indexes stay only if the segment has its old size and no lock is left. The log was then
   // closed, so its indexes agree with it.
-  const isCut = size !== bytes || fs.exists(join(dir, PARTITION_LOCK_NAME))
+  const isTruncated = size !== bytes || fs.exists(join(dir, PARTITION_LOCK_NAME))
   const isIndex = ({ kind, baseOffset }: PartitionFileName): boolean =>
-    isCut && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
+    isTruncated && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
   const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
   const last = knownEpochs(fs, dir).at(-1)
   for (const file of files) if (isLater(file) || isIndex(file)) fs.remove(file.path)
@@ -270,21 +270,21 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
  * in a log directory.
  * @param lock the lock of the append's directory. Without it, only empty directories are removed.
  */
-export function removeAppendFolder(
+export function removeAppendDir(
   fs: FileSystem,
-  folder: string,
+  appendDir: string,
   lock: PartitionLock | undefined,
 ): void {
   if (lock !== undefined) {
     try {
-      for (const name of fs.list(folder))
-        if (name !== PARTITION_LOCK_NAME) fs.remove(join(folder, name))
+      for (const name of fs.list(appendDir))
+        if (name !== PARTITION_LOCK_NAME) fs.remove(join(appendDir, name))
     } finally {
       lock.release()
     }
   }
-  removeIfEmpty(fs, folder)
-  removeIfEmpty(fs, dirname(folder))
+  removeIfEmpty(fs, appendDir)
+  removeIfEmpty(fs, dirname(appendDir))
 }
 
 export function removeIfEmpty(fs: FileSystem, dir: string): void {

@@ -19,7 +19,7 @@ import type { FileStat, FileSystem, OpenFile, OpenMode } from '../files/file-sys
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { checkpointedName, TMP_SUFFIX } from '../files/names.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
-import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from '../locks/data-root.ts'
+import { CLEAN_SHUTDOWN_NAME, LOG_DIR_LOCK_NAME } from '../locks/data-root.ts'
 
 const OTHER_CHECKPOINTS = [
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -31,7 +31,7 @@ const OTHER_CHECKPOINTS = [
  * The files that the partitions of a log directory share, as plain data that can be sent to a
  * worker.
  */
-export interface RootFiles {
+export interface FrozenLogDirFiles {
   readonly dir: string
   /** The bytes of each file by its path, with undefined for a file that is absent. */
   readonly bytes: ReadonlyMap<string, Uint8Array | undefined>
@@ -45,7 +45,7 @@ export interface RootFiles {
  * setting one would also change the lines of others, such as their line ends
  * @throws CorruptCheckpointError if a checkpoint is damaged
  */
-export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefined {
+export function freezeLogDirFiles(fs: FileSystem, dir: string): FrozenLogDirFiles | undefined {
   const read = (path: string): Buffer | undefined =>
     fs.exists(path) ? readCheckpointBytes(fs, path) : undefined
   const bytes = new Map<string, Uint8Array | undefined>()
@@ -70,16 +70,16 @@ export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefine
  * recovery point checkpoint has only the line of one partition, so that the cost of a plan does not
  * grow with the number of partitions.
  */
-export class FixedRootFileSystem extends ForwardingFileSystem {
-  readonly #files: RootFiles
+export class FrozenLogDirFileSystem extends ForwardingFileSystem {
+  readonly #files: FrozenLogDirFiles
   readonly #lockPath: string
   readonly #pointsPath: string
   readonly #points: Uint8Array | undefined
 
-  constructor(below: FileSystem, files: RootFiles, partitionDir: string) {
+  constructor(below: FileSystem, files: FrozenLogDirFiles, partitionDir: string) {
     super(below)
     this.#files = files
-    this.#lockPath = join(files.dir, ROOT_LOCK_NAME)
+    this.#lockPath = join(files.dir, LOG_DIR_LOCK_NAME)
     this.#pointsPath = join(files.dir, RECOVERY_POINT_CHECKPOINT_NAME)
     const name = checkpointedName(basename(partitionDir))
     const point = files.recoveryPoints?.get(name)
@@ -88,7 +88,7 @@ export class FixedRootFileSystem extends ForwardingFileSystem {
       offsetCheckpointBytes(new Map(point === undefined ? [] : [[name, point]]))
   }
 
-  #isFound(path: string): boolean {
+  #isFrozen(path: string): boolean {
     return (
       this.#files.bytes.has(path) || path === this.#pointsPath || path.startsWith(this.#lockPath)
     )
@@ -107,26 +107,26 @@ export class FixedRootFileSystem extends ForwardingFileSystem {
   }
 
   override stat(path: string): FileStat | undefined {
-    if (!this.#isFound(path)) return super.stat(path)
+    if (!this.#isFrozen(path)) return super.stat(path)
     const size = this.versionOf(path)?.length
     if (size === undefined) return undefined
     return { size, mtimeMs: 0, isDirectory: false, isFile: true, isSymbolicLink: false }
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    return this.#holding(path).open(path, mode)
+    return this.#fileSystemFor(path).open(path, mode)
   }
 
   override readFile(path: string, maxBytes: number): Buffer {
-    return this.#holding(path).readFile(path, maxBytes)
+    return this.#fileSystemFor(path).readFile(path, maxBytes)
   }
 
   /**
    * Returns a file system that has the file at `path`: an in-memory one for a frozen file, and
    * otherwise the disk.
    */
-  #holding(path: string): FileSystem {
-    if (!this.#isFound(path)) return this.below
+  #fileSystemFor(path: string): FileSystem {
+    if (!this.#isFrozen(path)) return this.below
     const memory = new OverlayFileSystem(this)
     const bytes = this.versionOf(path)
     if (bytes === undefined) return memory

@@ -6,7 +6,7 @@
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { CRC_POSITION, LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
-import { syncAside } from '../files/file-operations.ts'
+import { syncInBackground } from '../files/file-operations.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { ForwardingFile } from '../files/forwarding.ts'
 
@@ -14,31 +14,31 @@ import { ForwardingFile } from '../files/forwarding.ts'
  * The most bytes that are buffered for one sync of the journal. The next constant limits the time
  * in the same way.
  */
-const HELD_BYTES = 16 * 1024 * 1024
-const HELD_MS = 250
+const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
+const MAX_BUFFERED_MS = 250
 
 /**
  * The size of a batch's entry in the journal, which has the lower 32 bits of its base offset,
  * followed by its checksum.
  */
-export const LISTED_BATCH_BYTES = 8
+export const BATCH_ENTRY_BYTES = 8
 
 /** Returns the journal's entry for a batch as one number. */
-export function listedBatch(baseOffset: bigint, crc: number): bigint {
+export function batchEntryOf(baseOffset: bigint, crc: number): bigint {
   return (BigInt.asUintN(32, baseOffset) << 32n) | BigInt(crc >>> 0)
 }
 
-interface BatchList {
+interface BatchJournal {
   /**
    * Makes the journal's entries for the partitions durable. It is called before a batch is
    * buffered, because from then on a partition's other files may refer to that batch.
    */
-  beforeHolding(): void
+  beforeBuffering(): void
   /** Adds the entries of some batches to the journal, durably. */
-  list(batches: Buffer): void
+  record(batches: Buffer): void
 }
 
-interface HeldWrite {
+interface BufferedWrite {
   readonly to: OpenFile
   readonly bytes: Buffer
   readonly position: number
@@ -49,17 +49,17 @@ interface HeldWrite {
  * Any other use of such a file writes its batches first. If a write fails, each file that lacks a
  * batch fails from then on, so that no log counts as closed without it.
  */
-export class HeldBatches {
-  readonly #list: BatchList
+export class BufferedBatches {
+  readonly #journal: BatchJournal
   #memory: Buffer | undefined
-  #writes: HeldWrite[] = []
+  #writes: BufferedWrite[] = []
   #byteCount = 0
   #sinceMs = 0
   readonly #waiting = new Set<OpenFile>()
   readonly #failures = new Map<OpenFile, unknown>()
 
-  constructor(list: BatchList) {
-    this.#list = list
+  constructor(journal: BatchJournal) {
+    this.#journal = journal
   }
 
   /**
@@ -68,18 +68,18 @@ export class HeldBatches {
    * then, as during recovery, they are passed on.
    */
   over(file: OpenFile, isAppended: () => boolean): OpenFile {
-    return new HoldingFile(file, this, isAppended)
+    return new BufferingFile(file, this, isAppended)
   }
 
-  hold(to: OpenFile, buffers: readonly Uint8Array[], position: number): void {
+  add(to: OpenFile, buffers: readonly Uint8Array[], position: number): void {
     if (this.#failures.has(to)) throw this.#failures.get(to)
-    this.#list.beforeHolding()
+    this.#journal.beforeBuffering()
     const length = buffers.reduce((sum, each) => sum + each.length, 0)
-    if (this.#byteCount + length > HELD_BYTES) this.#write()
+    if (this.#byteCount + length > MAX_BUFFERED_BYTES) this.#write()
     if (this.#writes.length === 0) this.#sinceMs = performance.now()
-    const memory = (this.#memory ??= unpooledBuffer(HELD_BYTES))
+    const memory = (this.#memory ??= unpooledBuffer(MAX_BUFFERED_BYTES))
     const bytes =
-      length > HELD_BYTES
+      length > MAX_BUFFERED_BYTES
         ? Buffer.allocUnsafe(length)
         : memory.subarray(this.#byteCount, this.#byteCount + length)
     let at = 0
@@ -90,13 +90,13 @@ export class HeldBatches {
     this.#writes.push({ to, bytes, position })
     this.#byteCount += length
     this.#waiting.add(to)
-    if (performance.now() - this.#sinceMs >= HELD_MS) this.#write()
+    if (performance.now() - this.#sinceMs >= MAX_BUFFERED_MS) this.#write()
   }
 
   /**
    * Writes the buffered batches if a file has any, and throws the failure if the file lacks some.
    */
-  settle(file: OpenFile): void {
+  flush(file: OpenFile): void {
     if (this.#waiting.has(file)) this.#write()
     if (this.#failures.has(file)) throw this.#failures.get(file)
   }
@@ -112,7 +112,7 @@ export class HeldBatches {
     this.#waiting.clear()
     let done = 0
     try {
-      if (writes.length > 0) this.#list.list(listedBatchesOf(writes))
+      if (writes.length > 0) this.#journal.record(batchEntriesOf(writes))
       for (const { to, bytes, position } of writes) {
         to.write(bytes, position)
         done++
@@ -125,23 +125,23 @@ export class HeldBatches {
 }
 
 /** Returns the journal's entries for all batches in the writes. */
-function listedBatchesOf(writes: readonly HeldWrite[]): Buffer {
+function batchEntriesOf(writes: readonly BufferedWrite[]): Buffer {
   const halves: number[] = []
   for (const { bytes } of writes)
     for (let at = 0; at < bytes.length;) {
       halves.push(bytes.readUInt32BE(at + 4), bytes.readUInt32BE(at + CRC_POSITION))
       at += LOG_OVERHEAD_BYTES + bytes.readUInt32BE(at + SIZE_POSITION)
     }
-  const listed = Buffer.allocUnsafe(4 * halves.length)
-  halves.forEach((half, n) => listed.writeUInt32BE(half, 4 * n))
-  return listed
+  const entries = Buffer.allocUnsafe(4 * halves.length)
+  halves.forEach((half, n) => entries.writeUInt32BE(half, 4 * n))
+  return entries
 }
 
-class HoldingFile extends ForwardingFile {
-  readonly #batches: HeldBatches
+class BufferingFile extends ForwardingFile {
+  readonly #batches: BufferedBatches
   readonly #isAppended: () => boolean
 
-  constructor(file: OpenFile, batches: HeldBatches, isAppended: () => boolean) {
+  constructor(file: OpenFile, batches: BufferedBatches, isAppended: () => boolean) {
     super(file)
     this.#batches = batches
     this.#isAppended = isAppended
@@ -152,38 +152,38 @@ class HoldingFile extends ForwardingFile {
   }
 
   override writev(buffers: readonly Uint8Array[], position: number): void {
-    if (this.#isAppended()) this.#batches.hold(this.file, buffers, position)
+    if (this.#isAppended()) this.#batches.add(this.file, buffers, position)
     else this.file.writev(buffers, position)
   }
 
-  get #settled(): OpenFile {
-    this.#batches.settle(this.file)
+  get #flushed(): OpenFile {
+    this.#batches.flush(this.file)
     return this.file
   }
 
   override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
-    return this.#settled.read(target, targetStart, length, position)
+    return this.#flushed.read(target, targetStart, length, position)
   }
 
   override truncate(length: number): void {
-    this.#settled.truncate(length)
+    this.#flushed.truncate(length)
   }
 
   override size(): number {
-    return this.#settled.size()
+    return this.#flushed.size()
   }
 
   override sync(): void {
-    this.#settled.sync()
+    this.#flushed.sync()
   }
 
   async syncAhead(): Promise<void> {
-    await syncAside(this.#settled)
+    await syncInBackground(this.#flushed)
   }
 
   override close(): void {
     try {
-      if (this.#batches.isWaiting(this.file)) this.#batches.settle(this.file)
+      if (this.#batches.isWaiting(this.file)) this.#batches.flush(this.file)
     } finally {
       this.file.close()
     }

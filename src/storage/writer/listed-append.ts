@@ -6,23 +6,23 @@ import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { inStoredCase } from '../files/letter-case.ts'
 import { LOG_SUFFIX, TMP_SUFFIX, UNFINISHED_NAME } from '../files/names.ts'
-import { dataRootOf } from '../locks/data-root.ts'
+import { logDirOf } from '../locks/data-root.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
 import type { Log } from '../log/log.ts'
 import {
   APPEND_BATCHES_NAME,
-  APPEND_LIST_NAME,
-  ITSELF,
-  OWN_LISTS,
+  APPEND_JOURNAL_NAME,
+  OWN_DIR_ENTRY,
+  OWN_JOURNALS,
   unfinishedError,
-  unfinishedIn,
+  journalsIn,
 } from '../opening/unfinished.ts'
-import { HeldBatches } from './held-batches.ts'
-import type { RootSessionOptions } from './root-session.ts'
-import { type ListedEnd, removeAppendFolder, takeBackAppend } from './cut-back.ts'
+import { BufferedBatches } from './held-batches.ts'
+import type { LogDirSessionOptions } from './root-session.ts'
+import { type JournaledEnd, removeAppendDir, rollBackAppend } from './cut-back.ts'
 
 /** The target of an append: one partition directory, or any partitions of a directory. */
-export type AppendPlace = { readonly dir: string } | { readonly root: string }
+export type AppendPlace = { readonly dir: string } | { readonly logDir: string }
 
 /**
  * The file system of an append that is all or nothing, such as `import`. Each change reaches the
@@ -34,14 +34,14 @@ export type AppendPlace = { readonly dir: string } | { readonly root: string }
  * The journal is not created before the first change. Call {@link finish} or {@link rollBack} when
  * all logs are closed.
  */
-export class ListedAppend extends ForwardingFileSystem {
+export class JournaledAppend extends ForwardingFileSystem {
   readonly #command: string
   /** The directory that gets the `kafkats-unfinished`. */
   readonly #base: string
   /** The path of the partition, if the append has only one. */
-  readonly #only: string | undefined
-  readonly #folder: string
-  readonly #list: string
+  readonly #onlyPartition: string | undefined
+  readonly #appendDir: string
+  readonly #journalPath: string
   readonly #mtimeMs: number | undefined
   /**
    * The missing directories above the journal, the deepest first. They are removed again if they
@@ -52,10 +52,10 @@ export class ListedAppend extends ForwardingFileSystem {
    * The entries that the journal has or is about to get, by the path of each partition. Null stands
    * for a new partition.
    */
-  readonly #ends = new Map<string, ListedEnd | null>()
+  readonly #ends = new Map<string, JournaledEnd | null>()
   /** The lines of the journal that are not written yet. */
   #unwritten = ''
-  readonly #batches: HeldBatches
+  readonly #batches: BufferedBatches
   #lock: PartitionLock | undefined
   readonly #files = new Map<string, { readonly file: OpenFile; size: number }>()
 
@@ -66,20 +66,20 @@ export class ListedAppend extends ForwardingFileSystem {
   constructor(fs: FileSystem, place: AppendPlace, command: string) {
     super(fs)
     this.#command = command
-    const path = inStoredCase(resolve('dir' in place ? place.dir : place.root))
-    this.#only = 'dir' in place ? path : undefined
+    const path = inStoredCase(resolve('dir' in place ? place.dir : place.logDir))
+    this.#onlyPartition = 'dir' in place ? path : undefined
     // The journal goes beside a new partition, or one in a log directory. Any other partition gets
     // it inside, because that may be the only directory that the user may write to.
-    const isBeside = 'dir' in place && (!fs.exists(path) || dataRootOf(fs, path) !== undefined)
+    const isBeside = 'dir' in place && (!fs.exists(path) || logDirOf(fs, path) !== undefined)
     this.#base = isBeside ? dirname(path) : path
     const id = crc32(Buffer.from(isBeside ? `${command}/${basename(path)}` : command))
-    this.#folder = join(this.#base, UNFINISHED_NAME, `append.${id}`)
-    this.#list = join(this.#folder, APPEND_LIST_NAME)
+    this.#appendDir = join(this.#base, UNFINISHED_NAME, `append.${id}`)
+    this.#journalPath = join(this.#appendDir, APPEND_JOURNAL_NAME)
     this.#mtimeMs = fs.stat(this.#base)?.mtimeMs
     for (let up = this.#base; !fs.exists(up); up = dirname(up)) this.#created.push(up)
-    this.#batches = new HeldBatches({
-      beforeHolding: () => this.#writeList(),
-      list: (checksums) => this.#append(APPEND_BATCHES_NAME, checksums),
+    this.#batches = new BufferedBatches({
+      beforeBuffering: () => this.#writeJournal(),
+      record: (checksums) => this.#append(APPEND_BATCHES_NAME, checksums),
     })
   }
 
@@ -88,7 +88,7 @@ export class ListedAppend extends ForwardingFileSystem {
    */
   willCreate(dirs: readonly string[]): void {
     for (const dir of dirs) this.#add(join(inStoredCase(dirname(dir)), basename(dir)), null)
-    this.#writeList()
+    this.#writeJournal()
   }
 
   /** Journals the present end of a log. Call it for each log before its first append. */
@@ -97,14 +97,16 @@ export class ListedAppend extends ForwardingFileSystem {
     this.#add(dir, { segment: String(baseOffset), bytes: size, endOffset: String(logEndOffset) })
   }
 
-  #add(dir: string, end: ListedEnd | null): void {
+  #add(dir: string, end: JournaledEnd | null): void {
     if (this.#ends.has(dir)) return
     this.#ends.set(dir, end)
-    this.#unwritten += `${JSON.stringify({ [dir === this.#base ? ITSELF : basename(dir)]: end })}\n`
+    this.#unwritten += `${JSON.stringify({ [dir === this.#base ? OWN_DIR_ENTRY : basename(dir)]: end })}\n`
   }
 
   #isPartition(dir: string): boolean {
-    return this.#only === undefined ? dirname(dir) === this.#base : dir === this.#only
+    return this.#onlyPartition === undefined
+      ? dirname(dir) === this.#base
+      : dir === this.#onlyPartition
   }
 
   override makeDirectory(dir: string): void {
@@ -118,37 +120,37 @@ export class ListedAppend extends ForwardingFileSystem {
     return isSegment ? this.#batches.over(file, () => this.#ends.has(dirname(path))) : file
   }
 
-  #writeList(): void {
+  #writeJournal(): void {
     if (this.#unwritten === '') return
     if (this.#lock === undefined) this.#begin()
-    else this.#append(APPEND_LIST_NAME, Buffer.from(this.#unwritten))
+    else this.#append(APPEND_JOURNAL_NAME, Buffer.from(this.#unwritten))
     this.#unwritten = ''
   }
 
   #begin(): void {
     const fs = this.below
-    makeDurableDirectory(fs, this.#folder)
-    const lock = PartitionLock.acquire(fs, this.#folder)
+    makeDurableDirectory(fs, this.#appendDir)
+    const lock = PartitionLock.acquire(fs, this.#appendDir)
     // The same command may have begun at the same time and been killed, and its journal must not be
     // overwritten.
-    const other = unfinishedIn(fs, this.#base).find(({ path }) => path === this.#list)
+    const other = journalsIn(fs, this.#base).find(({ path }) => path === this.#journalPath)
     if (other !== undefined) {
       lock.release()
       throw unfinishedError(fs, this.#base, other)
     }
     this.#lock = lock
-    OWN_LISTS.add(this.#list)
-    const batches = join(this.#folder, APPEND_BATCHES_NAME)
+    OWN_JOURNALS.add(this.#journalPath)
+    const batches = join(this.#appendDir, APPEND_BATCHES_NAME)
     fs.remove(batches)
     fs.open(batches, 'create-new').close()
     const head = JSON.stringify({ command: this.#command })
-    replaceFile(fs, this.#list, Buffer.from(`${head}\n${this.#unwritten}`))
+    replaceFile(fs, this.#journalPath, Buffer.from(`${head}\n${this.#unwritten}`))
   }
 
   #append(name: string, bytes: Uint8Array): void {
     let open = this.#files.get(name)
     if (open === undefined) {
-      const file = this.below.open(join(this.#folder, name), 'read-write')
+      const file = this.below.open(join(this.#appendDir, name), 'read-write')
       this.#files.set(name, (open = { file, size: file.size() }))
     }
     open.file.write(bytes, open.size)
@@ -163,31 +165,32 @@ export class ListedAppend extends ForwardingFileSystem {
   finish(): void {
     const fs = this.below
     this.#closeFiles()
-    if (this.#lock === undefined) return this.#leave()
+    if (this.#lock === undefined) return this.#cleanUp()
     try {
-      fs.rename(this.#list, this.#list + TMP_SUFFIX)
-      fs.syncDirectory(this.#folder)
+      fs.rename(this.#journalPath, this.#journalPath + TMP_SUFFIX)
+      fs.syncDirectory(this.#appendDir)
     } catch (error) {
-      if (!fs.exists(this.#list)) fs.rename(this.#list + TMP_SUFFIX, this.#list)
+      if (!fs.exists(this.#journalPath))
+        fs.rename(this.#journalPath + TMP_SUFFIX, this.#journalPath)
       throw error
     }
-    this.#leave()
+    this.#cleanUp()
   }
 
   /** Rolls back whatever the append has written. If that throws, the journal stays. */
-  takeBack(options: RootSessionOptions): void {
+  rollBack(options: LogDirSessionOptions): void {
     const fs = this.below
-    OWN_LISTS.delete(this.#list)
+    OWN_JOURNALS.delete(this.#journalPath)
     try {
       this.#closeFiles()
-      const work = unfinishedIn(fs, this.#base).find(({ path }) => path === this.#list)
-      if (work !== undefined && this.#lock !== undefined) takeBackAppend(fs, work, options)
+      const journal = journalsIn(fs, this.#base).find(({ path }) => path === this.#journalPath)
+      if (journal !== undefined && this.#lock !== undefined) rollBackAppend(fs, journal, options)
     } catch (error) {
       this.#lock?.release()
       throw error
     }
     const hasBegun = this.#lock !== undefined
-    this.#leave()
+    this.#cleanUp()
     if (hasBegun && this.#mtimeMs !== undefined) restoreModified(fs, this.#base, this.#mtimeMs)
   }
 
@@ -196,11 +199,11 @@ export class ListedAppend extends ForwardingFileSystem {
     this.#files.clear()
   }
 
-  #leave(): void {
+  #cleanUp(): void {
     const fs = this.below
-    OWN_LISTS.delete(this.#list)
+    OWN_JOURNALS.delete(this.#journalPath)
     try {
-      removeAppendFolder(fs, this.#folder, this.#lock)
+      removeAppendDir(fs, this.#appendDir, this.#lock)
       for (const dir of this.#created)
         if (fs.exists(dir) && fs.list(dir).length === 0) fs.removeDirectory(dir)
     } catch (error) {

@@ -7,28 +7,22 @@
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
-import { type RaisedPoint, RisingPoints } from '../checkpoints/rising-points.ts'
+import { type RaisedRecoveryPoint, PendingRecoveryPoints } from '../checkpoints/rising-points.ts'
 import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
 import { DeferredSyncs, FileSystemWithoutSyncs, FileWithoutSync } from '../files/deferred-syncs.ts'
 import { replaceFile } from '../files/file-operations.ts'
-import type {
-  FileStat,
-  FileSystem,
-  FolderEntries,
-  OpenFile,
-  OpenMode,
-} from '../files/file-system.ts'
+import type { FileStat, FileSystem, DirEntries, OpenFile, OpenMode } from '../files/file-system.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { replacesAnother, TMP_SUFFIX } from '../files/names.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
-import { ROOT_LOCK_NAME } from '../locks/data-root.ts'
-import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+import { LOG_DIR_LOCK_NAME } from '../locks/data-root.ts'
+import { lockLogDir, type LogDirLock } from '../locks/root-lock.ts'
 import {
   changeSideFiles,
-  nameSideFiles,
-  namingSteps,
+  renameSideFiles,
+  renameSteps,
   removeDrafts,
-  type SideChange,
+  type SideFileChange,
   writeSideFiles,
 } from './side-change.ts'
 
@@ -53,13 +47,13 @@ export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
  * this command for a live writer, which would hide that a log has lost its end. After
  * {@link changeSideFiles} that holds only from {@link settle} on. The owner calls {@link close}.
  */
-export class LockedRoot extends ForwardingFileSystem {
+export class LockedLogDir extends ForwardingFileSystem {
   readonly dir: string
   readonly #lockPath: string
   readonly #recoveryPoints: string
   /** The deferred syncs. It is undefined if each partition syncs its own files. */
   readonly #syncs: DeferredSyncs | undefined
-  #lock: RootLock | undefined
+  #lock: LogDirLock | undefined
   /**
    * The overlay with the lock file that each partition's writer takes, and the recovery points that
    * have yet to be written.
@@ -69,15 +63,15 @@ export class LockedRoot extends ForwardingFileSystem {
    * Whether the running change has so far changed the log directory's own entries only in memory,
    * so that they need no sync.
    */
-  #isRootUnchanged = false
+  #isLogDirUnchanged = false
   /** The partition directory whose syncs are being deferred. */
   #unsyncedDir: string | undefined
   /** The partition directories that have deferred work. */
   #waiting: string[] = []
   /** The changes whose drafts wait for {@link renameDrafts}. */
-  #drafted: SideChange[] = []
+  #drafted: SideFileChange[] = []
   /** The recovery points that are not yet in `#memory`. */
-  #rising: RisingPoints
+  #pendingPoints: PendingRecoveryPoints
   /** The partition directories whose change may not be on the disk, with the reason. */
   readonly failures = new Map<string, StorageIoError>()
 
@@ -88,11 +82,11 @@ export class LockedRoot extends ForwardingFileSystem {
   constructor(below: FileSystem, dir: string, options: { readonly defersSyncs: boolean }) {
     super(below)
     this.dir = dir
-    this.#lockPath = join(dir, ROOT_LOCK_NAME)
+    this.#lockPath = join(dir, LOG_DIR_LOCK_NAME)
     this.#recoveryPoints = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
     this.#syncs = options.defersSyncs ? new DeferredSyncs(below) : undefined
     this.#memory = new OverlayFileSystem(below)
-    this.#rising = new RisingPoints(this.#memory, dir)
+    this.#pendingPoints = new PendingRecoveryPoints(this.#memory, dir)
   }
 
   get isLocked(): boolean {
@@ -108,9 +102,9 @@ export class LockedRoot extends ForwardingFileSystem {
    * Locks the log directory, unless it is locked already. Throws PartitionLockedError if a broker
    * or another writer has it.
    */
-  lock(locking: Parameters<typeof lockDataRoot>[2]): void {
+  lock(locking: Parameters<typeof lockLogDir>[2]): void {
     if (this.#lock !== undefined) return
-    this.#lock = lockDataRoot(this.below, this.dir, locking)
+    this.#lock = lockLogDir(this.below, this.dir, locking)
     this.#clearMemory()
   }
 
@@ -120,18 +114,18 @@ export class LockedRoot extends ForwardingFileSystem {
    */
   change(
     { dir, deferral }: { readonly dir: string; readonly deferral: Deferral },
-    locking: Parameters<typeof lockDataRoot>[2],
+    locking: Parameters<typeof lockLogDir>[2],
     work: () => void,
   ): void {
     this.lock(locking)
     if (deferral === 'nothing') this.#makeDurable()
-    if (deferral === 'syncs' && this.#syncs?.takes(dir) === true) this.#unsyncedDir = dir
+    if (deferral === 'syncs' && this.#syncs?.covers(dir) === true) this.#unsyncedDir = dir
     if (deferral !== 'nothing') this.#waiting.push(dir)
-    this.#isRootUnchanged = deferral !== 'nothing'
+    this.#isLogDirUnchanged = deferral !== 'nothing'
     try {
       work()
     } finally {
-      this.#isRootUnchanged = false
+      this.#isLogDirUnchanged = false
       this.#unsyncedDir = undefined
     }
   }
@@ -141,10 +135,10 @@ export class LockedRoot extends ForwardingFileSystem {
    * {@link lock}.
    * @param deferral with `syncs`, the drafts may wait for {@link renameDrafts}
    */
-  changeSideFiles(change: SideChange, deferral: Exclude<Deferral, 'nothing'>): void {
-    if (deferral === 'syncs' && this.#syncs?.takes(change.dir) === true) {
+  changeSideFiles(change: SideFileChange, deferral: Exclude<Deferral, 'nothing'>): void {
+    if (deferral === 'syncs' && this.#syncs?.covers(change.dir) === true) {
       writeSideFiles(new FileSystemWithoutSyncs(this.below, this.#syncs), change)
-      if (namingSteps(change).some((step) => step.length > 0)) this.#drafted.push(change)
+      if (renameSteps(change).some((step) => step.length > 0)) this.#drafted.push(change)
     } else changeSideFiles(this.below, change)
     this.#waiting.push(change.dir)
   }
@@ -153,14 +147,14 @@ export class LockedRoot extends ForwardingFileSystem {
    * Raises the recovery point of the partition of the last {@link changeSideFiles}, and returns the
    * change of the checkpoint for the report.
    */
-  raise(point: RaisedPoint): FileChange {
-    return this.#rising.raise(point)
+  raise(point: RaisedRecoveryPoint): FileChange {
+    return this.#pendingPoints.raise(point)
   }
 
   /** Renames the drafts of all partitions into place, with a sync of the disk before each step. */
-  nameDrafts(): void {
+  renameDrafts(): void {
     const drafted = this.#drafted.splice(0)
-    const steps = drafted.map(namingSteps)
+    const steps = drafted.map(renameSteps)
     try {
       for (const n of steps[0]?.keys() ?? []) {
         const step = steps.flatMap((each) => each[n] ?? [])
@@ -169,8 +163,8 @@ export class LockedRoot extends ForwardingFileSystem {
         this.#syncs?.sync()
         // This opens the disk again before the renames, because the next sync reports only failures
         // that come after that.
-        this.#syncs?.takes(dirname(first.path))
-        nameSideFiles(this.below, step)
+        this.#syncs?.covers(dirname(first.path))
+        renameSideFiles(this.below, step)
       }
     } catch (error) {
       for (const change of drafted) removeDrafts(this.below, change)
@@ -183,8 +177,8 @@ export class LockedRoot extends ForwardingFileSystem {
    * ones as finished.
    */
   settle(): void {
-    this.nameDrafts()
-    this.#rising.write()
+    this.renameDrafts()
+    this.#pendingPoints.write()
   }
 
   /** Does all deferred work, and unlocks the log directory. */
@@ -231,7 +225,7 @@ export class LockedRoot extends ForwardingFileSystem {
   #clearMemory(): void {
     this.#waiting = []
     this.#memory = new OverlayFileSystem(this.below)
-    this.#rising = new RisingPoints(this.#memory, this.dir)
+    this.#pendingPoints = new PendingRecoveryPoints(this.#memory, this.dir)
     this.#memory.remove(this.#lockPath)
   }
 
@@ -242,7 +236,7 @@ export class LockedRoot extends ForwardingFileSystem {
     return this.#waiting.length > 0 && (path === points || path === points + TMP_SUFFIX)
   }
 
-  #of(path: string): FileSystem {
+  #fileSystemFor(path: string): FileSystem {
     return this.#isInMemory(path) ? this.#memory : this.below
   }
 
@@ -251,8 +245,8 @@ export class LockedRoot extends ForwardingFileSystem {
    * does.
    */
   #changing(path: string): FileSystem {
-    const fs = this.#of(path)
-    if (fs === this.below && dirname(path) === this.dir) this.#isRootUnchanged = false
+    const fs = this.#fileSystemFor(path)
+    if (fs === this.below && dirname(path) === this.dir) this.#isLogDirUnchanged = false
     return fs
   }
 
@@ -271,22 +265,22 @@ export class LockedRoot extends ForwardingFileSystem {
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    const file = this.#of(path).open(path, mode)
+    const file = this.#fileSystemFor(path).open(path, mode)
     const isDeferred =
       mode !== 'read' && dirname(path) === this.#unsyncedDir && !replacesAnother(path)
     return isDeferred ? new FileWithoutSync(file, this.#syncs) : file
   }
 
   override exists(path: string): boolean {
-    return this.#of(path).exists(path)
+    return this.#fileSystemFor(path).exists(path)
   }
 
   override stat(path: string): FileStat | undefined {
-    return this.#of(path).stat(path)
+    return this.#fileSystemFor(path).stat(path)
   }
 
   override readFile(path: string, maxBytes: number): Buffer {
-    return this.#of(path).readFile(path, maxBytes)
+    return this.#fileSystemFor(path).readFile(path, maxBytes)
   }
 
   override list(dir: string, enough?: number): string[] {
@@ -296,7 +290,7 @@ export class LockedRoot extends ForwardingFileSystem {
     return [...onDisk, ...this.#memory.list(dir).filter(isInMemory)].sort()
   }
 
-  override entries(dir: string): FolderEntries | undefined {
+  override entries(dir: string): DirEntries | undefined {
     return dir === this.dir ? undefined : super.entries(dir)
   }
 
@@ -313,7 +307,7 @@ export class LockedRoot extends ForwardingFileSystem {
   }
 
   override syncDirectory(dir: string): void {
-    const isNeedless = dir === this.dir && this.#isRootUnchanged
+    const isNeedless = dir === this.dir && this.#isLogDirUnchanged
     if (!isNeedless && dir !== this.#unsyncedDir) super.syncDirectory(dir)
   }
 }

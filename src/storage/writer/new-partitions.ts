@@ -13,7 +13,7 @@ import { statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { crc32 } from '../../base/bytes/checksum.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
-import { isPlain } from '../../base/text/options.ts'
+import { isPlainObject } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from '../files/deferred-syncs.ts'
 import { isFolder, makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
@@ -21,28 +21,28 @@ import type { FileSystem } from '../files/file-system.ts'
 import { tryChange } from '../files/io-errors.ts'
 import { refuseOtherCase } from '../files/letter-case.ts'
 import {
-  isInEmptyFolder,
+  isIgnoredInEmptyDir,
   LOG_SUFFIX,
-  parsePartitionFolder,
+  parsePartitionDir,
   TMP_SUFFIX,
   UNFINISHED_NAME,
 } from '../files/names.ts'
-import { type Origin, Readers, skipInheritance } from '../files/permissions.ts'
+import { type SourcePartition, SourceReaders, skipInheritance } from '../files/permissions.ts'
 import { removeTree, tryRemoveTree } from '../files/remove-tree.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
-import { isDataRoot } from '../locks/data-root.ts'
+import { isLogDir } from '../locks/data-root.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
 import {
-  isListedIn,
-  OWN_LISTS,
+  isInJournal,
+  OWN_JOURNALS,
   unfinishedError,
-  unfinishedIn,
-  type UnfinishedWork,
+  journalsIn,
+  type RollbackJournal,
 } from '../opening/unfinished.ts'
 import {
   isEntryName,
   lowerCheckpoints,
-  notTakenBack,
+  rollBackRefusedError,
   refuseLiveWriter,
   removeIfEmpty,
 } from './cut-back.ts'
@@ -53,12 +53,12 @@ import {
  */
 export function requireEmpty(fs: FileSystem, dir: string): void {
   if (!fs.exists(dir)) return
-  const isDirectory = isFolder(fs, dir)
-  const copies = unfinishedIn(fs, dir).filter(({ kind }) => kind === 'copy')
+  const isDir = isFolder(fs, dir)
+  const copies = journalsIn(fs, dir).filter(({ kind }) => kind === 'copy')
   const isLeft = (name: string): boolean =>
-    isBesideData(name) || copies.some((copy) => isListedIn(copy, name))
-  if (isDirectory && fs.list(dir).every(isLeft)) return
-  throw new InvalidArgumentError(`${dir} is ${isDirectory ? 'not empty' : 'no directory'}`, {
+    isIgnoredEntry(name) || copies.some((copy) => isInJournal(copy, name))
+  if (isDir && fs.list(dir).every(isLeft)) return
+  throw new InvalidArgumentError(`${dir} is ${isDir ? 'not empty' : 'no directory'}`, {
     file: dir,
     hint: 'name a directory that does not exist yet, so that nothing is overwritten',
   })
@@ -68,12 +68,12 @@ export function requireEmpty(fs: FileSystem, dir: string): void {
  * Whether the group of a new partition must keep its rights. A group that may write to a log
  * directory is taken for that of its broker.
  */
-export function isOfBrokerGroup(fs: FileSystem, root: string): boolean {
-  return isDataRoot(fs, root) && (statSync(root).mode & 0o020) !== 0
+export function isOfBrokerGroup(fs: FileSystem, logDir: string): boolean {
+  return isLogDir(fs, logDir) && (statSync(logDir).mode & 0o020) !== 0
 }
 
-function isBesideData(name: string): boolean {
-  return name === UNFINISHED_NAME || isInEmptyFolder(name)
+function isIgnoredEntry(name: string): boolean {
+  return name === UNFINISHED_NAME || isIgnoredInEmptyDir(name)
 }
 
 export interface NewPartitionsOptions {
@@ -118,9 +118,9 @@ export class NewPartitions {
   readonly #limits = new Map<string, (dir: string) => void>()
   readonly #syncs: DeferredSyncs
   /** The paths of the journals of an unfinished copy, which is a killed command's or this one's. */
-  readonly #lists = new Set<string>()
+  readonly #journalPaths = new Set<string>()
   /** The partitions of that copy that are in place already. */
-  readonly #named = new Set<string>()
+  readonly #placed = new Set<string>()
   /**
    * The sizes that the journal allows for each segment, by the name of its partition and then its
    * own.
@@ -156,9 +156,9 @@ export class NewPartitions {
       // A partition directory that exists is kept, and holds its own `kafkats-unfinished`. It may
       // be a mount point, or the only directory that the user may write to.
       const stays =
-        !this.#isAdoption && fs.exists(this.#named.has(path) ? join(path, UNFINISHED_NAME) : path)
-      const holder = join(stays ? path : dirname(path), UNFINISHED_NAME)
-      const staged = join(holder, basename(path))
+        !this.#isAdoption && fs.exists(this.#placed.has(path) ? join(path, UNFINISHED_NAME) : path)
+      const unfinishedDir = join(stays ? path : dirname(path), UNFINISHED_NAME)
+      const staged = join(unfinishedDir, basename(path))
       options.checkRemoval?.(
         staged,
         `move it out of ${UNFINISHED_NAME}, or name another destination`,
@@ -166,10 +166,10 @@ export class NewPartitions {
       if (hasLiveWriter(fs, staged, undefined)) {
         throw new PartitionLockedError(`another command is writing ${dir}`, { file: staged })
       }
-      if (!this.locksAll && !this.#created.has(holder)) refuseLiveWriter(fs, holder)
+      if (!this.locksAll && !this.#created.has(unfinishedDir)) refuseLiveWriter(fs, unfinishedDir)
       this.#staged.set(path, staged)
-      this.#created.add(holder)
-      for (let up = dirname(holder); !fs.exists(up); up = dirname(up)) this.#created.add(up)
+      this.#created.add(unfinishedDir)
+      for (let up = dirname(unfinishedDir); !fs.exists(up); up = dirname(up)) this.#created.add(up)
     }
   }
 
@@ -177,10 +177,10 @@ export class NewPartitions {
    * Rolls back an unfinished copy from its journal. Throws InvalidArgumentError if one of its
    * partitions has changed since.
    */
-  static takeBack(fs: FileSystem, copy: UnfinishedWork): void {
+  static rollBack(fs: FileSystem, copy: RollbackJournal): void {
     const names = Object.keys(copy.partitions)
     if (names.length === 0 || !names.every(isEntryName))
-      throw notTakenBack(fs, copy, `${copy.path} is damaged`)
+      throw rollBackRefusedError(fs, copy, `${copy.path} is damaged`)
     const own = basename(copy.dir)
     // A partition directory that existed before the copy holds the journal itself.
     const isInside = names.includes(own) && !fs.exists(join(copy.dir, own))
@@ -192,11 +192,11 @@ export class NewPartitions {
 
   /** Throws InvalidArgumentError unless each directory is absent, empty, or of an unfinished copy that can be replaced. */
   #requireFree(dirs: readonly string[]): void {
-    this.#named.clear()
-    this.#lists.clear()
+    this.#placed.clear()
+    this.#journalPaths.clear()
     this.#findUnfinished(dirs)
     if (this.#isAdoption) return
-    for (const dir of dirs) if (!this.#named.has(resolve(dir))) requireEmpty(this.#fs, dir)
+    for (const dir of dirs) if (!this.#placed.has(resolve(dir))) requireEmpty(this.#fs, dir)
   }
 
   /**
@@ -208,24 +208,26 @@ export class NewPartitions {
     const paths = dirs.map((dir) => resolve(dir))
     const names = new Set(paths.map((path) => basename(path)))
     const copies = [...new Set(paths.map((path) => dirname(path))), ...paths]
-      .flatMap((dir) => unfinishedIn(fs, dir))
-      .filter((work) =>
+      .flatMap((dir) => journalsIn(fs, dir))
+      .filter((journal) =>
         paths.some(
-          (path) => isListedIn(work, path) || (path === work.dir && work.kind === 'append'),
+          (path) =>
+            isInJournal(journal, path) || (path === journal.dir && journal.kind === 'append'),
         ),
       )
     for (const copy of copies) {
       if (copy.kind === 'append') throw unfinishedError(fs, copy.dir, copy)
       const other = Object.keys(copy.partitions).find((name) => !names.has(name))
       if (other !== undefined) throw notReplaced(copy, other)
-      this.#lists.add(copy.path)
+      this.#journalPaths.add(copy.path)
     }
     for (const path of paths) {
-      const copy = copies.find((each) => isListedIn(each, path))
+      const copy = copies.find((each) => isInJournal(each, path))
       if (copy === undefined || !isFolder(fs, path)) continue
-      if (!isAsListed(fs, copy, path)) throw notTakenBack(fs, copy, `${path} has changed since`)
+      if (!matchesJournal(fs, copy, path))
+        throw rollBackRefusedError(fs, copy, `${path} has changed since`)
       this.#options.checkRemoval?.(path, 'name another destination')
-      this.#named.add(path)
+      this.#placed.add(path)
     }
   }
 
@@ -236,35 +238,36 @@ export class NewPartitions {
   #removeUnfinished(): void {
     const fs = this.#fs
     const changed = new Set<string>()
-    const [first] = this.#named
-    if (first !== undefined && isDataRoot(fs, dirname(first))) {
-      const gone = [...this.#named].map((path) => [basename(path), undefined] as const)
+    const [first] = this.#placed
+    if (first !== undefined && isLogDir(fs, dirname(first))) {
+      const gone = [...this.#placed].map((path) => [basename(path), undefined] as const)
       lowerCheckpoints(fs, dirname(first), new Map(gone))
     }
-    for (const path of this.#named) {
+    for (const path of this.#placed) {
       const stays = fs.exists(join(path, UNFINISHED_NAME))
       if (!stays) removeTree(fs, path)
       else
-        for (const name of fs.list(path)) if (!isBesideData(name)) removeTree(fs, join(path, name))
+        for (const name of fs.list(path))
+          if (!isIgnoredEntry(name)) removeTree(fs, join(path, name))
       changed.add(stays ? path : dirname(path))
     }
     for (const dir of changed) fs.syncDirectory(dir)
-    this.#removeLists()
+    this.#removeJournals()
   }
 
-  #removeLists(): void {
+  #removeJournals(): void {
     const fs = this.#fs
-    for (const list of this.#lists) {
-      fs.remove(list)
-      fs.syncDirectory(dirname(list))
+    for (const journalPath of this.#journalPaths) {
+      fs.remove(journalPath)
+      fs.syncDirectory(dirname(journalPath))
     }
-    this.#named.clear()
-    this.#forgetLists()
+    this.#placed.clear()
+    this.#forgetJournals()
   }
 
-  #forgetLists(): void {
-    for (const list of this.#lists) OWN_LISTS.delete(list)
-    this.#lists.clear()
+  #forgetJournals(): void {
+    for (const journalPath of this.#journalPaths) OWN_JOURNALS.delete(journalPath)
+    this.#journalPaths.clear()
   }
 
   /**
@@ -275,14 +278,18 @@ export class NewPartitions {
    * readable than those.
    * @param keepsGroup see {@link isOfBrokerGroup}
    */
-  begin(dirs: readonly string[], sources: readonly Origin[], keepsGroup = false): string[] {
+  begin(
+    dirs: readonly string[],
+    sources: readonly SourcePartition[],
+    keepsGroup = false,
+  ): string[] {
     if (this.locksAll && !this.#isLocked) this.#lockHolders()
     this.#removeUnfinished()
     const staged = dirs.map((dir) => this.#makeEmpty(dir))
-    const holders = [...new Set(staged.map((dir) => dirname(dir)))]
-    const readers = new Readers(sources, holders[0] ?? '')
+    const unfinishedDirs = [...new Set(staged.map((dir) => dirname(dir)))]
+    const readers = new SourceReaders(sources, unfinishedDirs[0] ?? '')
     const limit = (dir: string): void => readers.limitDirectory(dir, keepsGroup)
-    for (const holder of holders) readers.limitPath(holder, keepsGroup)
+    for (const unfinishedDir of unfinishedDirs) readers.limitPath(unfinishedDir, keepsGroup)
     for (const dir of staged) this.#limits.set(dir, limit)
     return staged
   }
@@ -290,12 +297,12 @@ export class NewPartitions {
   /** Locks each `kafkats-unfinished`. There is only one, unless partition directories exist already. */
   #lockHolders(): void {
     const fs = this.#fs
-    for (const holder of new Set(this.#staged.values().map((dir) => dirname(dir)))) {
-      makeDurableDirectory(fs, holder)
-      const lock = PartitionLock.acquire(fs, holder)
+    for (const unfinishedDir of new Set(this.#staged.values().map((dir) => dirname(dir)))) {
+      makeDurableDirectory(fs, unfinishedDir)
+      const lock = PartitionLock.acquire(fs, unfinishedDir)
       this.#releases.push(() => lock.release())
-      if (this.#isAdoption) this.#removeStagedIn(holder)
-      else this.#releases.push(skipInheritance(holder))
+      if (this.#isAdoption) this.#removeStagedIn(unfinishedDir)
+      else this.#releases.push(skipInheritance(unfinishedDir))
     }
     // The command that had the lock before may have finished since the constructor looked.
     this.#requireFree([...this.#staged.keys()])
@@ -303,11 +310,11 @@ export class NewPartitions {
   }
 
   /** Removes what other adoptions have staged, because Kafka does not start until the directory is gone. */
-  #removeStagedIn(holder: string): void {
+  #removeStagedIn(unfinishedDir: string): void {
     const fs = this.#fs
-    for (const name of fs.list(holder))
-      if (parsePartitionFolder(name) !== undefined || name.endsWith(TMP_SUFFIX))
-        removeTree(fs, join(holder, name))
+    for (const name of fs.list(unfinishedDir))
+      if (parsePartitionDir(name) !== undefined || name.endsWith(TMP_SUFFIX))
+        removeTree(fs, join(unfinishedDir, name))
   }
 
   #makeEmpty(dir: string): string {
@@ -329,7 +336,7 @@ export class NewPartitions {
    */
   fileSystemOf(staged: readonly string[]): FileSystem {
     const isDeferred =
-      this.#staged.size >= MANY_PARTITIONS && staged.every((dir) => this.#syncs.takes(dir))
+      this.#staged.size >= MANY_PARTITIONS && staged.every((dir) => this.#syncs.covers(dir))
     return isDeferred ? new FileSystemWithoutSyncs(this.#fs) : this.#fs
   }
 
@@ -348,32 +355,32 @@ export class NewPartitions {
    * Lets the journal allow a further size for a segment, because the caller is going to change it
    * after {@link place}.
    */
-  allow(dir: string, segment: string, size: number): void {
+  allowSize(dir: string, segment: string, size: number): void {
     const sizes = this.#sizes.get(basename(dir)) ?? {}
     this.#sizes.set(basename(dir), sizes)
     sizes[segment] = [...new Set([...(sizes[segment] ?? []), size])]
   }
 
   /** Writes the journal durably into each `kafkats-unfinished` that has one of the partitions. */
-  writeList(): void {
+  writeJournal(): void {
     const staged = [...this.#staged.values()]
-    const listed = (sizes: Record<string, number[]> = {}): object =>
+    const journaled = (sizes: Record<string, number[]> = {}): object =>
       Object.fromEntries(
         Object.entries(sizes).map(([name, all]) => [name, all.length === 1 ? all[0] : all]),
       )
     const names = staged.map((dir) => basename(dir))
     const partitions = Object.fromEntries(
-      names.map((name) => [name, listed(this.#sizes.get(name))]),
+      names.map((name) => [name, journaled(this.#sizes.get(name))]),
     )
     const bytes = Buffer.from(`${JSON.stringify(partitions)}\n`)
     // The name is derived from the first partition, because commands that write other partitions
     // may use the same directory.
     const name = `partitions-${crc32(Buffer.from(names[0] ?? ''))}.json`
-    for (const holder of new Set(staged.map((dir) => dirname(dir)))) {
-      this.#lists.add(join(holder, name))
-      OWN_LISTS.add(join(holder, name))
-      replaceFile(this.#fs, join(holder, name), bytes)
-      this.#fs.syncDirectory(dirname(holder))
+    for (const unfinishedDir of new Set(staged.map((dir) => dirname(dir)))) {
+      this.#journalPaths.add(join(unfinishedDir, name))
+      OWN_JOURNALS.add(join(unfinishedDir, name))
+      replaceFile(this.#fs, join(unfinishedDir, name), bytes)
+      this.#fs.syncDirectory(dirname(unfinishedDir))
     }
   }
 
@@ -386,15 +393,15 @@ export class NewPartitions {
     this.#syncs.sync()
     this.#isFinishing = true
     for (const staged of this.#staged.values())
-      for (const [name, size] of logSizesIn(fs, staged)) this.allow(staged, name, size)
-    this.writeList()
+      for (const [name, size] of logSizesIn(fs, staged)) this.allowSize(staged, name, size)
+    this.writeJournal()
     const changed = new Set<string>()
     for (const [path, staged] of this.#staged) {
       this.#limits.get(staged)?.(staged)
       const exists = dirname(dirname(staged)) === path
       if (this.#isAdoption) removeTree(fs, path)
       if (!exists) fs.rename(staged, path)
-      this.#named.add(path)
+      this.#placed.add(path)
       if (exists)
         for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
       changed.add(exists ? path : dirname(path))
@@ -410,7 +417,7 @@ export class NewPartitions {
    */
   finish(): void {
     if (!this.#isFinishing) this.place()
-    this.#removeLists()
+    this.#removeJournals()
     this.#isFinishing = false
   }
 
@@ -423,7 +430,7 @@ export class NewPartitions {
     // copy that cannot be removed keeps its journal.
     if (this.#isFinishing) tryChange(() => this.#undoPlacing())
     this.#isFinishing = false
-    this.#forgetLists()
+    this.#forgetJournals()
     for (const release of this.#releases.splice(0)) tryChange(release)
     this.#isLocked = false
     tryChange(() => {
@@ -436,14 +443,17 @@ export class NewPartitions {
     // A journal that was removed before its sync failed must be back before the first partition is
     // removed. If the disk refuses it, the partitions are removed all the same, because the
     // repeated command would add to them.
-    if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list)))
-      tryChange(() => this.writeList())
-    for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
+    if (
+      this.#placed.size > 0 &&
+      [...this.#journalPaths].some((journalPath) => !fs.exists(journalPath))
+    )
+      tryChange(() => this.writeJournal())
+    for (const journalPath of this.#journalPaths) fs.remove(journalPath + TMP_SUFFIX)
     this.#removeUnfinished()
   }
 }
 
-function notReplaced({ dir }: UnfinishedWork, other: string): InvalidArgumentError {
+function notReplaced({ dir }: RollbackJournal, other: string): InvalidArgumentError {
   return new InvalidArgumentError(
     `the unfinished copy in ${dir} is not replaced: it has ${other}, which this command does not write`,
     {
@@ -457,11 +467,11 @@ function notReplaced({ dir }: UnfinishedWork, other: string): InvalidArgumentErr
  * Whether each segment of a directory is empty or has a size that the journal allows. Anything else
  * is somebody's data.
  */
-function isAsListed(fs: FileSystem, { partitions }: UnfinishedWork, dir: string): boolean {
-  const listed = partitions[basename(dir)]
-  const isListed = ([name, size]: readonly [string, number]): boolean =>
-    size === 0 || (isPlain(listed) && [listed[name]].flat().includes(size))
-  return logSizesIn(fs, dir).every(isListed)
+function matchesJournal(fs: FileSystem, { partitions }: RollbackJournal, dir: string): boolean {
+  const journaled = partitions[basename(dir)]
+  const isJournaled = ([name, size]: readonly [string, number]): boolean =>
+    size === 0 || (isPlainObject(journaled) && [journaled[name]].flat().includes(size))
+  return logSizesIn(fs, dir).every(isJournaled)
 }
 
 function logSizesIn(fs: FileSystem, dir: string): (readonly [string, number])[] {

@@ -8,7 +8,7 @@ import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
-import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
+import { BackupFileSystem, backupDirIn } from './backup-file-system.ts'
 import { offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
@@ -20,7 +20,7 @@ import { type ConsentHint, permitFor } from '../opening/consent.ts'
 import type { EndCheck } from '../opening/damaged-end.ts'
 import { type LostOffsets, Trial, type TriedLog } from '../opening/trial.ts'
 import type { FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
-import { hiddenRecords } from '../opening/hidden-records.ts'
+import { hiddenRecordsError } from '../opening/hidden-records.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The result of the cuts that opening a log has made. */
@@ -110,12 +110,12 @@ export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions
   const keep = (): OpeningCut | undefined => {
     if (first === undefined || command === undefined) return undefined
     const now = options.now?.() ?? BigInt(Date.now())
-    const backup = keepCuts(fs, dir, cuts, { findings, command, now })
+    const backup = backUpCuts(fs, dir, cuts, { findings, command, now })
     return backup === undefined ? undefined : { backup, validRecords: result.logs[0]?.records ?? 0 }
   }
   const isAsItWas =
     tried !== undefined && findings.length === 0 && !fs.exists(join(dir, PARTITION_LOCK_NAME))
-  return { permit, keep, restore: isAsItWas ? restoring(fs, dir, trial.fs) : undefined }
+  return { permit, keep, restore: isAsItWas ? prepareRestore(fs, dir, trial.fs) : undefined }
 }
 
 /**
@@ -130,7 +130,7 @@ function loadIn(
   options.losses?.giveUp(trial.fs)
   const log = Log.load(dir, { ...options, ...trial })
   const { loadFindings, sizeInBytes } = log
-  const hidden = hiddenRecords(log)
+  const hidden = hiddenRecordsError(log)
   log.close()
   if (hidden !== undefined) throw hidden
   return { loadFindings, sizeInBytes }
@@ -151,7 +151,7 @@ export function beginsLikeLog(fs: FileSystem, path: string): boolean {
  * Saves in memory the side files that the opening will change, with their modification times, and
  * returns the function that restores them.
  */
-function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => void {
+function prepareRestore(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => void {
   const names = new Set(fs.list(dir))
   const isHere = (path: string): boolean => dirname(path) === dir && names.has(basename(path))
   const kept = plan
@@ -184,7 +184,7 @@ function readUsedBytes(fs: FileSystem, path: string): Buffer {
  * in its directory.
  * @returns the backup directory, or undefined if there is nothing to keep
  */
-export function keepCuts(
+export function backUpCuts(
   fs: FileSystem,
   dir: string,
   cuts: readonly FileChange[],
@@ -199,7 +199,7 @@ export function keepCuts(
   const { findings, command, now } = options
   const backup = new BackupFileSystem(fs, {
     partitionDir: dir,
-    backupDir: backupFolderIn(fs, dir, now),
+    backupDir: backupDirIn(fs, dir, now),
     command,
     now,
   })

@@ -9,10 +9,10 @@ import { lowest } from '../../base/collections/highest.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { lowerEndCheckpoints } from '../checkpoints/end-checkpoints.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
-import { dataRootOf, readRootState, type RootState } from '../locks/data-root.ts'
+import { logDirOf, readLogDirState, type LogDirState } from '../locks/data-root.ts'
 import { LOG_SUFFIX, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
-import { againIfRemoved } from '../locks/racing.ts'
+import { retryIfRemoved } from '../locks/racing.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { restoreModified } from '../files/file-operations.ts'
@@ -24,16 +24,16 @@ import {
   type OpeningPlan,
   planOpening,
 } from './opening-backup.ts'
-import { RootSession } from './root-session.ts'
+import { LogDirSession } from './root-session.ts'
 import { inStoredCase } from '../files/letter-case.ts'
 import {
   storedOffsetsOf,
-  RootOffsets,
-  PartitionOffsets,
+  LogDirOffsets,
+  OwnCheckpointOffsets,
   type StoredOffsets,
   type OffsetChanges,
 } from '../checkpoints/stored-offsets.ts'
-import { recoveringFrom } from '../checkpoints/recovery-point.ts'
+import { recoveryOptionsFrom } from '../checkpoints/recovery-point.ts'
 
 export interface PartitionWriterOptions extends OpeningOptions {
   /**
@@ -66,15 +66,15 @@ export interface PartitionWriterOptions extends OpeningOptions {
    * The session that holds the log directory's lock, if several of its partitions are written at
    * once. Its owner ends it.
    */
-  readonly rootSession?: RootSession | undefined
+  readonly logDirSession?: LogDirSession | undefined
   /**
    * Whether this writer shares the lock of its log directory with the other writers of this thread
    * that set this option. The lock is released when the last has ended.
    */
-  readonly sharesRoot?: boolean | undefined
+  readonly sharesLogDir?: boolean | undefined
 }
 
-interface OpenedFolder extends Partial<Pick<OpeningPlan, 'restore'>> {
+interface OpenedDir extends Partial<Pick<OpeningPlan, 'restore'>> {
   /** The modification time of the partition directory before it was opened. */
   readonly mtimeMs: number | undefined
   readonly log: Log
@@ -107,29 +107,29 @@ export class PartitionWriter {
   readonly #created: string | undefined
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
-  readonly #root: RootSession | undefined
+  readonly #session: LogDirSession | undefined
   readonly #committedEnd: bigint | undefined
   /** Whether this writer still has to end its use of the log directory's session. */
-  #ownsRoot: boolean
+  #ownsSession: boolean
 
   private constructor(
     fs: FileSystem,
-    opened: OpenedFolder,
-    root: RootSession | undefined,
-    ownsRoot: boolean,
+    opened: OpenedDir,
+    session: LogDirSession | undefined,
+    ownsSession: boolean,
     ownOffsets: OffsetChanges = {},
   ) {
-    this.offsets = root
-      ? new RootOffsets(fs, root.dir, opened.log)
-      : new PartitionOffsets(opened.log, ownOffsets)
-    this.#ownsRoot = ownsRoot
+    this.offsets = session
+      ? new LogDirOffsets(fs, session.dir, opened.log)
+      : new OwnCheckpointOffsets(opened.log, ownOffsets)
+    this.#ownsSession = ownsSession
     this.log = opened.log
     this.cut = opened.cut
     this.#fs = fs
     this.#created = opened.created
     this.#restore = opened.restore
     this.#mtimeMs = opened.mtimeMs
-    this.#root = root
+    this.#session = session
     this.#committedEnd = opened.committedEnd
   }
 
@@ -140,51 +140,59 @@ export class PartitionWriter {
   static open(dir: string, options: PartitionWriterOptions = {}): PartitionWriter {
     const fs = options.fs ?? diskFileSystem
     const path = inStoredCase(resolve(dir))
-    const root = options.rootSession?.dir ?? dataRootOf(fs, path)
-    if (root === undefined) {
+    const logDir = options.logDirSession?.dir ?? logDirOf(fs, path)
+    if (logDir === undefined) {
       const { logOptions, offsets } = openingAlone(fs, path, options)
-      const opened = openLog(fs, path, logOptions, planned(fs, path, logOptions))
+      const opened = loadByPlan(fs, path, logOptions, planFor(fs, path, logOptions))
       return new PartitionWriter(fs, opened, undefined, false, offsets)
     }
-    const { sharesRoot = false } = options
-    const { logOptions, noted, highWatermark } = openingInRoot(fs, root, path, options)
-    const plan = planned(fs, path, logOptions)
+    const { sharesLogDir = false } = options
+    const { logOptions, storedRecoveryPoint, highWatermark } = openingInLogDir(
+      fs,
+      logDir,
+      path,
+      options,
+    )
+    const plan = planFor(fs, path, logOptions)
     const session =
-      options.rootSession ??
-      (sharesRoot ? RootSession.share(fs, root, options) : RootSession.begin(fs, root, options))
-    const ownsRoot = options.rootSession === undefined
+      options.logDirSession ??
+      (sharesLogDir
+        ? LogDirSession.share(fs, logDir, options)
+        : LogDirSession.begin(fs, logDir, options))
+    const ownsSession = options.logDirSession === undefined
     session.lock()
     const { spaceError } = session
     // If the disk is too full even for the lock, an append cannot succeed, and the clean marker
     // could not be put back. A repair, which has no `keepCutsFor`, continues because it may free
     // space.
     if (spaceError !== undefined && options.keepCutsFor !== undefined) {
-      if (ownsRoot) session.end()
+      if (ownsSession) session.end()
       throw spaceError
     }
     const damaged = plan.permit.damagedEndOf(path)?.segment
-    const recoveryPoint = lowest(options.recoveryPoint ?? noted, damaged)
+    const recoveryPoint = lowest(options.recoveryPoint ?? storedRecoveryPoint, damaged)
     // The checkpoint is first lowered to where recovery begins. If the recovery is interrupted,
     // nobody may trust the indexes that it has emptied.
     const beforeLoad = (opening: FileSystem): void => {
       options.beforeLoad?.(opening)
-      if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
+      if (recoveryPoint < storedRecoveryPoint)
+        session.writeRecoveryPoint(basename(path), recoveryPoint)
     }
     const beforeTruncation = (offset: bigint, lowestEnd = offset): void => {
       options.beforeTruncation?.(offset, lowestEnd)
-      lowerEndCheckpoints(fs, { root, folder: basename(path) }, lowestEnd)
+      lowerEndCheckpoints(fs, { logDir, dirName: basename(path) }, lowestEnd)
     }
     try {
       session.removeMarker()
-      const opened = openLog(fs, path, { ...logOptions, beforeLoad, beforeTruncation }, plan)
+      const opened = loadByPlan(fs, path, { ...logOptions, beforeLoad, beforeTruncation }, plan)
       const { logEndOffset } = opened.log
       const committedEnd = highWatermark > logEndOffset ? logEndOffset : undefined
-      return new PartitionWriter(fs, { ...opened, committedEnd }, session, ownsRoot)
+      return new PartitionWriter(fs, { ...opened, committedEnd }, session, ownsSession)
     } catch (error) {
       // If another writer has the partition, nothing was changed, so the clean marker may come
       // back.
-      if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
-      if (ownsRoot) session.end()
+      if (!(error instanceof PartitionLockedError)) session.markUnclean()
+      if (ownsSession) session.end()
       throw error
     }
   }
@@ -195,20 +203,24 @@ export class PartitionWriter {
    * @param state the offsets that the log directory records for the partition, from a caller that
    * examines many partitions
    */
-  static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): OpeningPlan {
+  static ensureOpens(
+    dir: string,
+    options: PartitionWriterOptions,
+    state?: LogDirState,
+  ): OpeningPlan {
     const fs = options.fs ?? diskFileSystem
     const path = inStoredCase(resolve(dir))
-    const root = options.rootSession?.dir ?? dataRootOf(fs, path)
+    const logDir = options.logDirSession?.dir ?? logDirOf(fs, path)
     const { logOptions } =
-      root === undefined
+      logDir === undefined
         ? openingAlone(fs, path, options)
-        : openingInRoot(fs, root, path, options, state)
-    return planned(fs, path, logOptions)
+        : openingInLogDir(fs, logDir, path, options, state)
+    return planFor(fs, path, logOptions)
   }
 
   /** The partition's log directory, or undefined if it is in none. */
-  get root(): string | undefined {
-    return this.#root?.dir
+  get logDir(): string | undefined {
+    return this.#session?.dir
   }
 
   /**
@@ -220,37 +232,37 @@ export class PartitionWriter {
    */
   close(options: { readonly flush: boolean; readonly isOnlyReplica?: boolean }): void {
     const { log } = this
-    const root = this.#root
-    root?.keepMarkerAway()
+    const session = this.#session
+    session?.markUnclean()
     try {
       try {
         this.offsets.beforeClose()
-        log.close({ flush: root !== undefined || options.flush })
+        log.close({ flush: session !== undefined || options.flush })
       } catch (error) {
         log.abandon()
         throw error
       }
       // A power cut can leave the high watermark beyond the log end. It is lowered here, as a
       // broker does when it starts.
-      if (root !== undefined && this.#committedEnd !== undefined)
+      if (session !== undefined && this.#committedEnd !== undefined)
         lowerEndCheckpoints(
           this.#fs,
-          { root: root.dir, folder: basename(log.dir) },
+          { logDir: session.dir, dirName: basename(log.dir) },
           this.#committedEnd,
         )
-      root?.writeRecoveryPoint(basename(log.dir), log.logEndOffset)
+      session?.writeRecoveryPoint(basename(log.dir), log.logEndOffset)
       if (options.isOnlyReplica === true)
-        root?.writeHighWatermark(basename(log.dir), log.logEndOffset)
-      root?.bringMarkerBack()
+        session?.writeHighWatermark(basename(log.dir), log.logEndOffset)
+      session?.unmarkUnclean()
     } finally {
-      this.#endRoot()
+      this.#endSession()
     }
   }
 
-  #endRoot(): void {
-    if (!this.#ownsRoot) return
-    this.#ownsRoot = false
-    this.#root?.end()
+  #endSession(): void {
+    if (!this.#ownsSession) return
+    this.#ownsSession = false
+    this.#session?.end()
   }
 
   /**
@@ -264,8 +276,8 @@ export class PartitionWriter {
       this.close({ flush: true })
       return
     }
-    const root = this.#root
-    root?.keepMarkerAway()
+    const session = this.#session
+    session?.markUnclean()
     try {
       const hasFailed = !log.isOpen
       try {
@@ -274,16 +286,16 @@ export class PartitionWriter {
         log.abandon()
       }
       if (this.#created !== undefined) removeEmptyLog(this.#fs, log.dir, this.#created)
-      else if (!hasFailed) this.#restoreFolder()
+      else if (!hasFailed) this.#restoreDir()
       // After a failed append the marker stays absent, because the log may have bytes that only
       // recovery can judge.
-      if (!hasFailed || !this.#fs.exists(log.dir)) root?.bringMarkerBack()
+      if (!hasFailed || !this.#fs.exists(log.dir)) session?.unmarkUnclean()
     } finally {
-      this.#endRoot()
+      this.#endSession()
     }
   }
 
-  #restoreFolder(): void {
+  #restoreDir(): void {
     if (!changeIfFree(this.#fs, this.log.dir, () => this.#restore?.())) return
     if (this.#mtimeMs !== undefined) restoreModified(this.#fs, this.log.dir, this.#mtimeMs)
   }
@@ -293,11 +305,11 @@ export class PartitionWriter {
    * again.
    */
   abandon(): void {
-    this.#root?.keepMarkerAway()
+    this.#session?.markUnclean()
     try {
       this.log.abandon()
     } finally {
-      this.#endRoot()
+      this.#endSession()
     }
   }
 }
@@ -313,7 +325,7 @@ function openingAlone(
 ): { readonly logOptions: PartitionWriterOptions; readonly offsets: OffsetChanges } {
   const { stored, ...confirmed } = storedOffsetsOf(fs, path, undefined)
   const point = options.usesOwnRecoveryPoint === true ? stored?.recoveryPoint : undefined
-  const from = point && recoveringFrom(fs, path, point)
+  const from = point && recoveryOptionsFrom(fs, path, point)
   const logStartOffset = options.logStartOffset ?? confirmed.logStartOffset
   return {
     logOptions: { ...options, ...from, logStartOffset },
@@ -325,23 +337,23 @@ function openingAlone(
  * Returns the options of a partition in a log directory, with its checkpointed recovery point and
  * high watermark. Throws PartitionLockedError if a broker runs there.
  */
-function openingInRoot(
+function openingInLogDir(
   fs: FileSystem,
-  root: string,
+  logDir: string,
   path: string,
   options: PartitionWriterOptions,
-  known?: RootState,
+  known?: LogDirState,
 ): {
   readonly logOptions: PartitionWriterOptions
-  readonly noted: bigint
+  readonly storedRecoveryPoint: bigint
   readonly highWatermark: bigint
 } {
   const existing =
-    options.rootSession ??
-    (options.sharesRoot === true ? RootSession.findShared(fs, root) : undefined)
-  if (existing === undefined) RootSession.refuseBroker(fs, root, options)
+    options.logDirSession ??
+    (options.sharesLogDir === true ? LogDirSession.findShared(fs, logDir) : undefined)
+  if (existing === undefined) LogDirSession.refuseBroker(fs, logDir, options)
   // The state is read anew for a shared session, because its other writers change the checkpoints.
-  const state = known ?? options.rootSession?.stateOf(path) ?? readRootState(fs, path)
+  const state = known ?? options.logDirSession?.stateOf(path) ?? readLogDirState(fs, path)
   const wasClean = existing?.wasClean ?? state?.cleanShutdown === true
   return {
     logOptions: {
@@ -350,7 +362,7 @@ function openingInRoot(
       recoveryPoint: options.recoveryPoint ?? state?.recoveryPoint,
       cleanShutdown: options.cleanShutdown ?? wasClean,
     },
-    noted: state?.recoveryPoint ?? 0n,
+    storedRecoveryPoint: state?.recoveryPoint ?? 0n,
     highWatermark: state?.highWatermark ?? 0n,
   }
 }
@@ -359,19 +371,19 @@ function openingInRoot(
  * Returns the caller's plan, or else makes one in a trial, which refuses a directory before
  * anything in it changes.
  */
-function planned(fs: FileSystem, path: string, options: PartitionWriterOptions): OpeningPlan {
+function planFor(fs: FileSystem, path: string, options: PartitionWriterOptions): OpeningPlan {
   const { permit, plan } = options
   if (plan !== undefined) return plan
   if (permit !== undefined) return { permit, keep: () => undefined, restore: undefined }
-  return againIfRemoved(() => planOpening(fs, path, options))
+  return retryIfRemoved(() => planOpening(fs, path, options))
 }
 
-function openLog(
+function loadByPlan(
   fs: FileSystem,
   path: string,
   options: PartitionWriterOptions,
   { permit, keep, restore }: OpeningPlan,
-): OpenedFolder {
+): OpenedDir {
   const created = highestMissing(fs, path)
   const mtimeMs = fs.stat(path)?.mtimeMs
   const cut = keep()
@@ -404,9 +416,9 @@ function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
     if (isEmpty) for (const name of names) fs.remove(join(dir, name))
   })
   if (!wasFree) return
-  for (let folder = dir; fs.list(folder).length === 0; folder = dirname(folder)) {
-    fs.removeDirectory(folder)
-    if (folder === created) return
+  for (let current = dir; fs.list(current).length === 0; current = dirname(current)) {
+    fs.removeDirectory(current)
+    if (current === created) return
   }
 }
 

@@ -11,14 +11,14 @@ import { isCheckpointedBeyond, lowerEndCheckpoints } from '../checkpoints/end-ch
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import {
   type OffsetUpdate,
-  PartitionOffsets,
+  OwnCheckpointOffsets,
   readStoredStart,
   updateCheckpoint,
 } from '../checkpoints/stored-offsets.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
-import { dataRootOf } from '../locks/data-root.ts'
-import { RootSession } from './root-session.ts'
+import { checkpointedName, isCheckpointedDir } from '../files/names.ts'
+import { logDirOf } from '../locks/data-root.ts'
+import { LogDirSession } from './root-session.ts'
 
 /**
  * Stores the log start where `readStoredStart` finds it.
@@ -30,20 +30,20 @@ export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
   const before = readStoredStart(fs, dir)
   const logStartOffset = next(before)
   if (logStartOffset === before) return
-  const root = dataRootOf(fs, dir)
-  if (root === undefined) {
-    new PartitionOffsets(log, readConfirmedOffsets(fs, dir)).write({ logStartOffset })
+  const logDir = logDirOf(fs, dir)
+  if (logDir === undefined) {
+    new OwnCheckpointOffsets(log, readConfirmedOffsets(fs, dir)).write({ logStartOffset })
     return
   }
-  if (!isCheckpointedFolder(basename(resolve(dir)))) {
-    throw new InvalidArgumentError(`the log directory ${root} stores no log start for ${dir}`, {
+  if (!isCheckpointedDir(basename(resolve(dir)))) {
+    throw new InvalidArgumentError(`the log directory ${logDir} stores no log start for ${dir}`, {
       file: dir,
       hint: 'move the partition out of the log directory',
     })
   }
-  const session = RootSession.begin(fs, root, {})
+  const session = LogDirSession.begin(fs, logDir, {})
   try {
-    const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+    const path = join(logDir, LOG_START_OFFSET_CHECKPOINT_NAME)
     updateCheckpoint(fs, path, checkpointedName(basename(resolve(dir))), next)
   } finally {
     session.end()
@@ -57,12 +57,12 @@ export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
  * directory
  */
 export function lowerStoredEnd(fs: FileSystem, dir: string, endOffset: bigint): void {
-  const root = dataRootOf(fs, dir)
-  const folder = basename(resolve(dir))
-  if (root === undefined || !isCheckpointedBeyond(fs, { root, folder }, endOffset)) return
-  const session = RootSession.begin(fs, root, {})
+  const logDir = logDirOf(fs, dir)
+  const dirName = basename(resolve(dir))
+  if (logDir === undefined || !isCheckpointedBeyond(fs, { logDir, dirName }, endOffset)) return
+  const session = LogDirSession.begin(fs, logDir, {})
   try {
-    lowerEndCheckpoints(fs, { root, folder }, endOffset)
+    lowerEndCheckpoints(fs, { logDir, dirName }, endOffset)
   } finally {
     session.end()
   }

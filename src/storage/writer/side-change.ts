@@ -24,7 +24,7 @@ export interface SideFile {
 /**
  * A change of a partition that leaves every segment as it is, as plain data that a worker can send.
  */
-export interface SideChange {
+export interface SideFileChange {
   readonly dir: string
   readonly files: readonly SideFile[]
   /** The files that keep their bytes, and must be durable before the recovery point rises. */
@@ -35,7 +35,7 @@ export interface SideChange {
  * Returns the files that are removed, or replaced through a draft, in two ordered steps. The offset
  * indexes come last, because a broker trusts the other files of a segment that has one.
  */
-export function namingSteps({ files }: SideChange): readonly (readonly SideFile[])[] {
+export function renameSteps({ files }: SideFileChange): readonly (readonly SideFile[])[] {
   const named = files.filter(({ inPlaceFrom }) => inPlaceFrom === undefined)
   const isLast = ({ path, bytes }: SideFile): boolean =>
     bytes !== undefined && path.endsWith(OFFSET_INDEX_SUFFIX)
@@ -49,7 +49,7 @@ export function namingSteps({ files }: SideChange): readonly (readonly SideFile[
  * Bytes that are right already are written too, because a run that was killed during a failed sync
  * may have left them only in the page cache.
  */
-export function writeSideFiles(fs: FileSystem, change: SideChange): void {
+export function writeSideFiles(fs: FileSystem, change: SideFileChange): void {
   for (const path of change.flushed) {
     if (path.endsWith(LOG_SUFFIX)) syncFile(fs, path)
     else writeFileAgain(fs, path)
@@ -80,7 +80,7 @@ function write(fs: FileSystem, path: string, bytes: Uint8Array, from: number | '
 }
 
 /** Carries out one of the {@link renameSteps}. All that came before it must be durable. */
-export function nameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
+export function renameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
   for (const { path, bytes } of step) {
     if (bytes === undefined) fs.remove(path)
     else fs.rename(path + TMP_SUFFIX, path)
@@ -88,20 +88,20 @@ export function nameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
 }
 
 /** Removes the drafts of a change that has failed, as far as the disk allows. */
-export function removeDrafts(fs: FileSystem, change: SideChange): void {
+export function removeDrafts(fs: FileSystem, change: SideFileChange): void {
   tryChange(() => {
-    for (const { path, bytes } of namingSteps(change).flat())
+    for (const { path, bytes } of renameSteps(change).flat())
       if (bytes !== undefined) fs.remove(path + TMP_SUFFIX)
   })
 }
 
 /** Makes the whole change, and syncs each of its files. */
-export function changeSideFiles(fs: FileSystem, change: SideChange): void {
+export function changeSideFiles(fs: FileSystem, change: SideFileChange): void {
   writeSideFiles(fs, change)
-  const steps = namingSteps(change).filter((step) => step.length > 0)
+  const steps = renameSteps(change).filter((step) => step.length > 0)
   try {
     for (const step of steps.length === 0 ? [[]] : steps) {
-      nameSideFiles(fs, step)
+      renameSideFiles(fs, step)
       fs.syncDirectory(change.dir)
     }
   } catch (error) {

@@ -7,23 +7,23 @@
 import { dirname, join } from 'node:path'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
+import { parsePartitionDir, UNFINISHED_NAME } from '../files/names.ts'
 import { removeTree } from '../files/remove-tree.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
-import { isDataRoot } from '../locks/data-root.ts'
+import { isLogDir } from '../locks/data-root.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
-import { lockDataRoot } from '../locks/root-lock.ts'
+import { lockLogDir } from '../locks/root-lock.ts'
 import {
-  APPEND_FOLDER,
-  APPEND_LIST_NAME,
-  unfinishedAmong,
-  unfinishedAt,
-  unfinishedIn,
-  type UnfinishedWork,
+  APPEND_DIR,
+  APPEND_JOURNAL_NAME,
+  journalsInPartitions,
+  journalsConcerning,
+  journalsIn,
+  type RollbackJournal,
 } from '../opening/unfinished.ts'
-import { refuseLiveWriter, removeAppendFolder, removeIfEmpty, takeBackAppend } from './cut-back.ts'
+import { refuseLiveWriter, removeAppendDir, removeIfEmpty, rollBackAppend } from './cut-back.ts'
 import { NewPartitions } from './new-partitions.ts'
-import type { RootSessionOptions } from './root-session.ts'
+import type { LogDirSessionOptions } from './root-session.ts'
 
 /**
  * Rolls back the unfinished append of an earlier run of the same command, and returns whether there
@@ -32,17 +32,20 @@ import type { RootSessionOptions } from './root-session.ts'
  * @throws PartitionLockedError if that run is still going on
  * @throws InvalidArgumentError if others have written to its partitions since
  */
-export function takeBackRepeated(
+export function rollBackSameCommand(
   fs: FileSystem,
   dir: string,
   command: string,
-  options: RootSessionOptions,
+  options: LogDirSessionOptions,
 ): boolean {
-  const own = unfinishedAt(fs, dir).filter((work) => work.command === command)
-  for (const { path } of own) clearAppend(fs, dirname(path), options)
-  for (const folder of appendFoldersIn(fs, dir))
-    if (!fs.exists(join(folder, APPEND_LIST_NAME)) && !hasLiveWriter(fs, folder, undefined))
-      clearAppend(fs, folder, options)
+  const own = journalsConcerning(fs, dir).filter((journal) => journal.command === command)
+  for (const { path } of own) rollBackAndRemoveAppendDir(fs, dirname(path), options)
+  for (const appendDir of appendDirsIn(fs, dir))
+    if (
+      !fs.exists(join(appendDir, APPEND_JOURNAL_NAME)) &&
+      !hasLiveWriter(fs, appendDir, undefined)
+    )
+      rollBackAndRemoveAppendDir(fs, appendDir, options)
   removeIfEmpty(fs, join(dir, UNFINISHED_NAME))
   return own.length > 0
 }
@@ -52,44 +55,44 @@ export function takeBackRepeated(
  * commands have staged in it. Throws as {@link rollBackEarlierRun} does.
  * @returns the journals of the work that was rolled back
  */
-export function takeBackAll(
+export function rollBackAll(
   fs: FileSystem,
   dir: string,
-  options: RootSessionOptions,
-): readonly UnfinishedWork[] {
-  const names = isFolder(fs, dir) && !isDataRoot(fs, dir) ? fs.list(dir) : []
-  const found = [...unfinishedAt(fs, dir), ...unfinishedAmong(fs, dir, names)]
-  const taken: UnfinishedWork[] = []
-  for (const work of found) {
+  options: LogDirSessionOptions,
+): readonly RollbackJournal[] {
+  const names = isFolder(fs, dir) && !isLogDir(fs, dir) ? fs.list(dir) : []
+  const found = [...journalsConcerning(fs, dir), ...journalsInPartitions(fs, dir, names)]
+  const rolledBack: RollbackJournal[] = []
+  for (const journal of found) {
     // A copy has a journal in each partition directory that existed before it, and rolling back one
     // removes them all.
-    if (!fs.exists(work.path)) continue
-    if (work.kind === 'append') clearAppend(fs, dirname(work.path), options)
-    else takeBackCopy(fs, work, options)
-    taken.push(work)
+    if (!fs.exists(journal.path)) continue
+    if (journal.kind === 'append') rollBackAndRemoveAppendDir(fs, dirname(journal.path), options)
+    else rollBackCopy(fs, journal, options)
+    rolledBack.push(journal)
   }
-  const partitions = names.filter((name) => parsePartitionFolder(name) !== undefined)
+  const partitions = names.filter((name) => parsePartitionDir(name) !== undefined)
   for (const each of [dir, ...partitions.map((name) => join(dir, name))])
-    clearUnlisted(fs, each, options)
-  return taken
+    removeLeftovers(fs, each, options)
+  return rolledBack
 }
 
 /**
  * Rolls back a copy or an adoption, which removes its partitions. Throws as
  * {@link rollBackEarlierRun} does.
  */
-export function takeBackCopy(
+export function rollBackCopy(
   fs: FileSystem,
-  copy: UnfinishedWork,
-  options: RootSessionOptions,
+  copy: RollbackJournal,
+  options: LogDirSessionOptions,
 ): void {
-  whileLocked(fs, copy.dir, options, () => NewPartitions.takeBack(fs, copy))
+  whileLocked(fs, copy.dir, options, () => NewPartitions.rollBack(fs, copy))
 }
 
-function appendFoldersIn(fs: FileSystem, dir: string): string[] {
-  const holder = join(dir, UNFINISHED_NAME)
-  const names = isFolder(fs, holder) ? fs.list(holder) : []
-  return names.filter((name) => APPEND_FOLDER.test(name)).map((name) => join(holder, name))
+function appendDirsIn(fs: FileSystem, dir: string): string[] {
+  const unfinishedDir = join(dir, UNFINISHED_NAME)
+  const names = isFolder(fs, unfinishedDir) ? fs.list(unfinishedDir) : []
+  return names.filter((name) => APPEND_DIR.test(name)).map((name) => join(unfinishedDir, name))
 }
 
 /**
@@ -97,45 +100,51 @@ function appendFoldersIn(fs: FileSystem, dir: string): string[] {
  * directory.
  * @param appendDir the `append.N` directory in a `kafkats-unfinished`
  */
-function clearAppend(fs: FileSystem, folder: string, options: RootSessionOptions): void {
-  const lock = PartitionLock.acquire(fs, folder)
+function rollBackAndRemoveAppendDir(
+  fs: FileSystem,
+  appendDir: string,
+  options: LogDirSessionOptions,
+): void {
+  const lock = PartitionLock.acquire(fs, appendDir)
   try {
     // The journal is read under the lock, because its command may have continued or finished in the
     // meantime.
-    const list = join(folder, APPEND_LIST_NAME)
-    const work = unfinishedIn(fs, dirname(dirname(folder))).find(({ path }) => path === list)
-    if (work !== undefined) takeBackAppend(fs, work, options)
+    const journalPath = join(appendDir, APPEND_JOURNAL_NAME)
+    const journal = journalsIn(fs, dirname(dirname(appendDir))).find(
+      ({ path }) => path === journalPath,
+    )
+    if (journal !== undefined) rollBackAppend(fs, journal, options)
   } catch (error) {
     lock.release()
     throw error
   }
-  removeAppendFolder(fs, folder, lock)
+  removeAppendDir(fs, appendDir, lock)
 }
 
 /**
  * Removes the entries of a `kafkats-unfinished` that have no journal. A command leaves them if it
  * is killed before it has written its journal, or after it has removed it.
  */
-function clearUnlisted(fs: FileSystem, dir: string, options: RootSessionOptions): void {
-  const holder = join(dir, UNFINISHED_NAME)
-  for (const folder of appendFoldersIn(fs, dir)) clearAppend(fs, folder, options)
-  if (!isFolder(fs, holder)) return
+function removeLeftovers(fs: FileSystem, dir: string, options: LogDirSessionOptions): void {
+  const unfinishedDir = join(dir, UNFINISHED_NAME)
+  for (const appendDir of appendDirsIn(fs, dir)) rollBackAndRemoveAppendDir(fs, appendDir, options)
+  if (!isFolder(fs, unfinishedDir)) return
   whileLocked(fs, dir, options, () => {
-    const staged = fs.list(holder).map((name) => join(holder, name))
+    const staged = fs.list(unfinishedDir).map((name) => join(unfinishedDir, name))
     for (const each of staged) refuseLiveWriter(fs, each)
     for (const each of staged) removeTree(fs, each)
-    removeIfEmpty(fs, holder)
+    removeIfEmpty(fs, unfinishedDir)
   })
 }
 
 function whileLocked(
   fs: FileSystem,
   dir: string,
-  options: RootSessionOptions,
+  options: LogDirSessionOptions,
   change: () => void,
 ): void {
   refuseLiveWriter(fs, join(dir, UNFINISHED_NAME))
-  const lock = isDataRoot(fs, dir) ? lockDataRoot(fs, dir, options) : undefined
+  const lock = isLogDir(fs, dir) ? lockLogDir(fs, dir, options) : undefined
   try {
     change()
   } finally {

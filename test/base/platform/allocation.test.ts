@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const WATCH = fileURLToPath(new URL('../../support/in-heap-arrays.cjs', import.meta.url))
 const urlOf = (path: string): string =>
@@ -48,7 +48,7 @@ test("no array in V8's heap reaches a fast call of Node, neither ours nor a user
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     ['--no-warnings', '--expose-internals', '-r', WATCH, '--input-type=module', '-e', PROGRAM],
-    { cwd: temporaryFolder(), encoding: 'utf8' },
+    { cwd: temporaryDir(), encoding: 'utf8' },
   )
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: '8\n8\n1\n' })
   // The last line of the program shows that the watch works.

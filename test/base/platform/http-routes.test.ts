@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { httpRequest } from '../../../src/client/http-request.ts'
 import { HttpRoutes } from '../../../src/base/platform/http-routes.ts'
 import { findProxy } from '../../../src/base/platform/proxy-agents.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { listenForTest } from '../../support/server/listening.ts'
 
-const { cert, key } = makeCertificate(temporaryFolder())
+const { cert, key } = makeCertificate(temporaryDir())
 
 /** The names that were looked up, as for a connection without the proxy. None is found. */
 let lookups: string[]
@@ -89,7 +89,7 @@ it.each([
   ['http://me:wrong', /status 407 \(through the proxy http:\/\/127.0.0.1:\d+\)/],
   ['socks5://me:wrong', /^the proxy socks5:\/\/127.0.0.1:\d+ is not a valid/],
 ])('fails at the proxy %s, and sends nothing around it', async (start, problem) => {
-  const other = makeCertificate(temporaryFolder()).cert
+  const other = makeCertificate(temporaryDir()).cert
   const message = await throughProxy(start, other).catch((error: Error) => error.message)
   expect(message).toMatch(problem)
   expect(message).toMatch(/add server.test to no_proxy$/)

@@ -17,7 +17,7 @@ import {
   writePollEntry,
 } from '../../../src/base/platform/linux.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
 import { IS_LINUX } from '../../linux-tests.ts'
 import { needLinux } from '../../support/linux.ts'
@@ -43,7 +43,7 @@ it('loads wherever it is built for', () => {
 })
 
 function openFile(text: string, flags = 'r+'): { readonly path: string; readonly fd: number } {
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   writeFileSync(path, text)
   const fd = openSync(path, flags)
   atEndOfTest(() => {
@@ -212,7 +212,7 @@ describe('the calls', () => {
 
 it('enlarges a pipe', () => {
   needLinux()
-  const path = join(temporaryFolder(), 'pipe')
+  const path = join(temporaryDir(), 'pipe')
   spawnSync('mkfifo', [path])
   const fd = openSync(path, 'r+')
   atEndOfTest(() => closeSync(fd))

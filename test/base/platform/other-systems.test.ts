@@ -22,7 +22,7 @@ import Verify from '../../../src/commands/verify.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { Log, PartitionWriter } from '../../../src/storage/index.ts'
 import { failOpenWith, ignoreLetterCase, IMITATIONS } from '../../support/folders/other-systems.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 import { runCommand } from '../../support/run-command.ts'
 
@@ -43,8 +43,8 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
 
   test('the commands that write do their work', async () => {
     imitate()
-    const folder = temporaryFolder()
-    const [dir, csv] = [join(folder, 't-0'), join(folder, 'out.csv')]
+    const directory = temporaryDir()
+    const [dir, csv] = [join(directory, 't-0'), join(directory, 'out.csv')]
     const rolling = ['-K', ':', '--batch-size', '1', '--config', 'segment.ms=1']
     for (const [i, stdin] of ['k:a\nk:b\n', 'l:c\nl:d\n', 'm:e\nm:f\n'].entries()) {
       await succeeds(Append, [dir, ...rolling, '--now', String(1_767_225_600_000 + 1000 * i)], {
@@ -53,7 +53,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
     }
     await succeeds(Export, [dir, '-o', csv])
     expect(readFileSync(csv, 'utf8').trim().split('\n')).toHaveLength(7)
-    await succeeds(Redact, [dir, '--output', join(folder, 'redacted')])
+    await succeeds(Redact, [dir, '--output', join(directory, 'redacted')])
     await succeeds(Reindex, [dir])
     await succeeds(Truncate, [dir, '--to-offset', '5', '--yes'])
     await succeeds(Compact, [dir, '--config', 'cleanup.policy=compact', '--yes'])
@@ -63,7 +63,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
 
   test("a dead writer's lock is taken over, and a living one's is not", async () => {
     imitate()
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const log = Log.open(dir)
     expect((await runCommand(Append, [dir], { stdin: 'a\n' })).stderr).toContain('open for writing')
     log.close()
@@ -74,7 +74,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
 
   test('a broker keeps its records', async () => {
     imitate()
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const stdin of ['a\n', 'b\n']) {
       const broker = await startBroker({ dir, port: 0 })
       const topic = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 't']
@@ -86,7 +86,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
 
   test("the copy of a crashed broker's directory does not count as running", async () => {
     imitate()
-    const root = temporaryFolder()
+    const root = temporaryDir()
     const dir = join(root, 't-0')
     await succeeds(Append, [dir], { stdin: 'a\n' })
     writeFileSync(
@@ -112,7 +112,7 @@ describe.each([
   test('is taken over only if it was a kafkats, and Kafka is known not to have it', async () => {
     let code: string | undefined
     failOpenWith(platform, exclusiveFlag, () => code)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await (await startBroker({ dir, topics: { t: {} } })).halt('crash')
     const lock = join(dir, '.lock')
     writeFileSync(lock, '')
@@ -133,7 +133,7 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
   beforeEach(needLinux)
 
   async function logDirectory(): Promise<string> {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await (await startBroker({ dir, topics: { orders: {} } })).close()
     await succeeds(Append, [join(dir, 'orders-0')], { stdin: 'a\nb\n' })
     ignoreLetterCase(dir, platform)
@@ -155,7 +155,7 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
   })
 
   test('a topic in lower case is not appended to one with a capital', async () => {
-    const root = temporaryFolder()
+    const root = temporaryDir()
     await succeeds(Append, [join(root, 'Orders-0')], { stdin: 'a\n' })
     ignoreLetterCase(root, platform)
     const run = await runCommand(Append, [root, '--topic', 'orders', '--partitions', '1'], {
@@ -166,14 +166,14 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
   })
 
   test('salvage copies an intact partition that was named', async () => {
-    const copy = temporaryFolder()
+    const copy = temporaryDir()
     await succeeds(Recover, [join(await logDirectory(), 'Orders-0'), '--salvage', copy])
     expect(await values(join(copy, 'orders-0'))).toBe('ab')
   })
 
   test('the library takes the stored name, also that of a link', async () => {
     const root = await logDirectory()
-    const target = join(temporaryFolder(), 'ORDERS-0')
+    const target = join(temporaryDir(), 'ORDERS-0')
     renameSync(join(root, 'orders-0'), target)
     symlinkSync(target, join(root, 'orders-0'))
     const writer = PartitionWriter.open(join(root, 'Orders-0'))

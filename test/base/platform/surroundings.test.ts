@@ -11,14 +11,14 @@ import { isOwnerAlive } from '../../../src/storage/locks/lock-owner.ts'
 import { isOnLocalDisk } from '../../../src/storage/locks/posix-lock.ts'
 import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts'
 import { unmountProc } from '../../support/folders/other-systems.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 import { BIN } from '../../support/run-bin.ts'
 import { replaceProperty } from '../../support/run-command.ts'
 
 /** Runs a command without HOME, SHELL and NODE_ENV, after a script has changed Node's modules. Returns its output. */
 function outputAfter(script: string, argv: readonly string[]): string {
-  const preload = join(temporaryFolder(), 'preload.cjs')
+  const preload = join(temporaryDir(), 'preload.cjs')
   writeFileSync(preload, `${script}\nrequire('node:module').syncBuiltinESMExports()`)
   const { stdout, stderr, status } = spawnSync(
     process.execPath,
@@ -41,7 +41,7 @@ test('a user needs no account, HOME or SHELL, and the command of serve gets its 
     '-p',
     '["HOME", "SHELL", "NODE_ENV"].flatMap((name) => process.env[name] ?? []).join()',
   ]
-  expect(outputAfter(withoutAccount, ['serve', temporaryFolder(), '--', ...child])).toBe('\n')
+  expect(outputAfter(withoutAccount, ['serve', temporaryDir(), '--', ...child])).toBe('\n')
 })
 
 test('on Windows no process is started to find the shell', () => {
@@ -58,12 +58,12 @@ test('without /proc, the limit of files, locks and metrics are still known', () 
   const limit = openFileLimit()
   unmountProc()
   expect(openFileLimit()).toBe(limit)
-  const root = temporaryFolder()
+  const root = temporaryDir()
   writeFileSync(join(root, '.lock'), '')
   expect(mayBrokerRun(diskFileSystem, root)).toBe(false)
 
   // A container that starts again has the same host name and process id.
-  const lock = join(temporaryFolder(), '.lock')
+  const lock = join(temporaryDir(), '.lock')
   writeFileSync(lock, '')
   const owner = { pid: process.pid, host: hostname(), startTime: '', hasOsLock: true } as const
   expect(isOwnerAlive(owner, lock)).toBe(!isOnLocalDisk(lock))
@@ -81,14 +81,14 @@ test.each(['bun', 'deno'])('%s gets no thread for sendfile', (runtime) => {
 })
 
 test('only a broker with a directory of the caller syncs', async () => {
-  const file = diskFileSystem.open(join(temporaryFolder(), 'file'), 'create')
+  const file = diskFileSystem.open(join(temporaryDir(), 'file'), 'create')
   file.close()
   const spies = [
     vi.spyOn(Object.getPrototypeOf(file) as typeof file, 'sync'),
     vi.spyOn(diskFileSystem, 'syncDirectory'),
   ]
   onTestFinished(() => void vi.restoreAllMocks())
-  for (const dir of [undefined, temporaryFolder()]) {
+  for (const dir of [undefined, temporaryDir()]) {
     const broker = await startBroker({ dir, topics: { t: {} } })
     await broker.seed('t', [{ value: 'a' }])
     await broker.close()

@@ -8,7 +8,7 @@ import {
   THREAD_JOBS,
   type ThreadJob,
 } from '../../../src/base/platform/thread-budget.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { useHost } from '../../support/host.ts'
 import { replaceProperty } from '../../support/run-command.ts'
 
@@ -17,7 +17,7 @@ const JOBS = Object.keys(THREAD_JOBS) as ThreadJob[]
 
 function machine(files: Record<string, string | number>, platform = 'linux'): string {
   onTestFinished(replaceProperty(process, 'platform', platform))
-  const root = temporaryFolder()
+  const root = temporaryDir()
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, name)), { recursive: true })
     writeFileSync(join(root, name), `${text}\n`)

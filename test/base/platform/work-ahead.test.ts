@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { nextTurn } from '../../../src/base/platform/timers.ts'
 import {
-  type Done,
+  type TaskResult,
   runTasks,
   type Task,
   type TaskList,
@@ -10,8 +10,8 @@ import {
 import { heldWorkers } from '../../support/held-workers.ts'
 import { useOrderCode } from '../../support/worker-code.ts'
 
-const square = (index: number): Done<number> => ({ result: index ** 2, bytes: 0 })
-const large = (index: number): Done<number> => ({ result: index, bytes: 10e6 })
+const square = (index: number): TaskResult<number> => ({ result: index ** 2, bytes: 0 })
+const large = (index: number): TaskResult<number> => ({ result: index, bytes: 10e6 })
 
 function start(count: number, workerCount: number): TaskList<number> & { owner: WorkAhead } {
   const owner = new WorkAhead('plan')
@@ -32,7 +32,7 @@ async function run(list: TaskList<number>, task: Task<number>): Promise<number[]
 
 /** Claims the first free task for a worker, which ends it when the returned function is called. */
 function begin(list: TaskList<number>): () => Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<Done<number>>()
+  const { promise, resolve } = Promise.withResolvers<TaskResult<number>>()
   const done = runTasks(list.order, () => promise, { postMessage: (it) => list.accept(it) })
   return () => Promise.resolve(resolve(square(0))).then(() => done)
 }
@@ -83,7 +83,7 @@ describe('WorkAhead', () => {
   test('frees the room of a result that arrives after its task was skipped', async () => {
     heldWorkers()
     const list = start(100, 1)
-    const skipping = (index: number): Done<number> => {
+    const skipping = (index: number): TaskResult<number> => {
       if (index === 0) list.waitFor(5).next()
       return large(index)
     }

@@ -3,12 +3,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const MODULE = new URL('../../../src/base/platform/worker-entry.ts', import.meta.url)
 
 test('a thread runs a TypeScript source, also in a program with --input-type', () => {
-  const file = join(temporaryFolder(), 'worker.mts')
+  const file = join(temporaryDir(), 'worker.mts')
   writeFileSync(file, 'const status: number = 7\nprocess.exitCode = status')
   const program = `
     import { Worker } from 'node:worker_threads'

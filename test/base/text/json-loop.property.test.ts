@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { compactJson } from '../../../src/base/text/compact-json.ts'
 import { JsonField } from '../../../src/base/text/json-fields.ts'
 import type { ByteWindow } from '../../../src/base/text/json-loop.ts'
-import { DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
+import { DECODE_DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 const NAMES = ['a', 'ab', '', 'é', '/', '0', '1', 'length', 'a name of more than a vector']
@@ -40,7 +40,7 @@ const PLAN = { kind: 'whole json' } as const
 
 function compactedInLoop(window: ByteWindow, start: number, end: number): string | undefined {
   const loop = findDecodeLoop() ?? expect.fail('WebAssembly is missing')
-  return loop.add(PLAN, window, start, end) === DECLINED ? undefined : loop.take().toString()
+  return loop.add(PLAN, window, start, end) === DECODE_DECLINED ? undefined : loop.take().toString()
 }
 
 /** Compares a value, each of its beginnings and ends, and the value with a byte put at each place. */

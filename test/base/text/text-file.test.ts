@@ -6,7 +6,7 @@ import { readServerProperties } from '../../../src/server/config/server-properti
 import { parseProperties } from '../../../src/storage/index.ts'
 import { parseCharset, Utf8Converter } from '../../../src/base/text/charset.ts'
 import { MAX_SMALL_FILE_BYTES, readTextFile } from '../../../src/base/text/text-file.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const TEXT = 'alice:Müller 12 €\nbob:x\n'
 const WINDOWS_1252 = Buffer.from(TEXT.replace('€', '\x80'), 'latin1')
@@ -18,7 +18,7 @@ const SAVED = [
   ['UTF-16BE', utf16(`\ufeff${TEXT}`).swap16()],
 ] as const
 
-const path = join(temporaryFolder(), 'users')
+const path = join(temporaryDir(), 'users')
 function read(bytes: Buffer | string): string {
   writeFileSync(path, bytes)
   return readTextFile(path)

@@ -43,7 +43,7 @@ import {
 function expiredMarker(kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost index'): Scenario {
   return {
     name: `a transaction across a roll whose marker has expired, and a kill with ${kind}`,
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createTopics(port, ['t'], 1, {
         'cleanup.policy': 'compact',
         'min.cleanable.dirty.ratio': '0',
@@ -64,7 +64,7 @@ function expiredMarker(kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost 
       for (const i of range(4)) await Promise.all([roll(2 + i), sleep(PASS_MS)])
       assert.equal((await read(client)).lag, 0n)
       if (kind !== 'an old checkpoint') await checkpoint(port)
-      if (kind === 'a lost index') rmSync(join(root, 't-0', offsetIndexFileName(2n)))
+      if (kind === 'a lost index') rmSync(join(logDir, 't-0', offsetIndexFileName(2n)))
     },
     run: async (port) => {
       const client = await connectToCoordinators(port)
@@ -224,7 +224,7 @@ export const COMPACTION: readonly Scenario[] = [
   },
   {
     name: 'random transactions in logs that are compacted all the time, and a kill',
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await connectToCoordinators(port)
       const end = Date.now() + 15_000
       const work = async (topic: string): Promise<Table> => {
@@ -268,12 +268,12 @@ export const COMPACTION: readonly Scenario[] = [
         Promise.all(TOPICS.map(work)),
         sleep(3000).then(() => checkpoint(port)),
       ])
-      note(root, tables)
+      note(logDir, tables)
     },
-    run: async (port, root) => {
+    run: async (port, logDir) => {
       const client = await AttackClient.connect(port)
       await sleep(4000)
-      for (const [i, expected] of (noted(root) as Table[]).entries()) {
+      for (const [i, expected] of (noted(logDir) as Table[]).entries()) {
         const { table, lag } = await read(client, TOPICS[i])
         const wrong = Object.keys({ ...table, ...expected }).filter(
           (key) => (table[key] ?? null) !== (expected[key] ?? null),
@@ -309,7 +309,7 @@ export const COMPACTION: readonly Scenario[] = [
   },
   {
     name: 'compaction of a tombstone with the largest delete.retention.ms',
-    run: async (port, root) => {
+    run: async (port, logDir) => {
       const forever = { 'delete.retention.ms': `${2n ** 63n - 1n}` }
       await createTopics(port, ['t'], 1, { ...COMPACTED_AT_ONCE, ...forever })
       const client = await AttackClient.connect(port)
@@ -321,7 +321,7 @@ export const COMPACTION: readonly Scenario[] = [
         if ((await appendValues(client, keyed('k'))) === undefined) refused++
       }
       assert.ok(refused === 0, `the partition has refused ${refused} batches`)
-      assert.match(readFileSync(join(root, 'cleaner-offset-checkpoint'), 'utf8'), /^t 0 /m)
+      assert.match(readFileSync(join(logDir, 'cleaner-offset-checkpoint'), 'utf8'), /^t 0 /m)
       return 'compacted'
     },
   },

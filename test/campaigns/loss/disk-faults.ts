@@ -118,8 +118,8 @@ function atRandom(what: string, fault: Fault): Scenario {
   const scenario: Scenario = {
     name: `at random, ${what}, and a kill`,
     retentionCheckMs: 300,
-    run: async (_, root) => {
-      const { start } = ownBrokers(scenario, root)
+    run: async (_, logDir) => {
+      const { start } = ownBrokers(scenario, logDir)
       let broker = await start()
       try {
         await createTopics(broker.port, ['wide', ...range(8).map((i) => `l${i}`)])
@@ -178,15 +178,15 @@ function atRandom(what: string, fault: Fault): Scenario {
   return scenario
 }
 
-const sizeOf = (root: string, name: string): number =>
-  statSync(join(root, 't-0', name), { throwIfNoEntry: false })?.size ?? 0
+const sizeOf = (logDir: string, name: string): number =>
+  statSync(join(logDir, 't-0', name), { throwIfNoEntry: false })?.size ?? 0
 
 /** Makes `t` fail, and the first attempt to open it again. */
-async function folderAway(client: AttackClient, root: string): Promise<void> {
-  renameSync(join(root, 't-0'), join(root, '../away'))
+async function dirAway(client: AttackClient, logDir: string): Promise<void> {
+  renameSync(join(logDir, 't-0'), join(logDir, '../away'))
   await append(client, batchOf({ k: 'new' }))
   await sleep(2500)
-  renameSync(join(root, '../away'), join(root, 't-0'))
+  renameSync(join(logDir, '../away'), join(logDir, 't-0'))
 }
 
 async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
@@ -199,7 +199,7 @@ function interrupted(retentionMs: string, killsLate = false): Scenario {
   return {
     name: `a log with retention.ms=${retentionMs} that was offline, and a kill ${killsLate ? 'after' : 'during'} its opening`,
     retentionCheckMs: 300,
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createTopics(port, ['t'], 1, { 'retention.ms': retentionMs })
       const client = await connectToCoordinators(port)
       for (let i = 0; i < 30; i++)
@@ -211,8 +211,8 @@ function interrupted(retentionMs: string, killsLate = false): Scenario {
       await alter(client, 't', { 'segment.ms': '1' })
       await produce(client, 't', batchOf({ next: 'x' }))
       await checkpoint(port)
-      await folderAway(client, root)
-      const isBegun = (): boolean => !killsLate && sizeOf(root, txnIndexFileName(0n)) === 0
+      await dirAway(client, logDir)
+      const isBegun = (): boolean => !killsLate && sizeOf(logDir, txnIndexFileName(0n)) === 0
       await until('offline', async () => isBegun() || (await endOf(client)) !== -1n)
       await sleep(40)
     },

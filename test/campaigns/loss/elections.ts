@@ -54,9 +54,9 @@ class Pair {
   readonly #root: string
   readonly #members = new Map<number, { child: ChildProcess; port: number }>()
 
-  constructor(controller: MiniController, root: string) {
+  constructor(controller: MiniController, logDir: string) {
     this.controller = controller
-    this.#root = root
+    this.#root = logDir
   }
 
   async start(node: number): Promise<void> {
@@ -193,8 +193,8 @@ function ofPair(name: string, run: (pair: Pair) => Promise<string>): Scenario {
     name: `${name}`,
     // Keeps it from `--kafka`.
     cluster: () => undefined,
-    run: async (_, root) => {
-      const pair = new Pair(await MiniController.start(() => undefined), root)
+    run: async (_, logDir) => {
+      const pair = new Pair(await MiniController.start(() => undefined), logDir)
       const end = async (): Promise<void> => {
         await Promise.all(NODES.map((node) => pair.kill(node)))
         rmSync(pair.folder, { recursive: true, force: true })

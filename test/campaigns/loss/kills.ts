@@ -138,8 +138,8 @@ function restarts(what: string, work: Work): Scenario {
   const scenario: Scenario = {
     name: `${what} through kills and stops at random, for 40 s`,
     retentionCheckMs: 300,
-    run: async (_, root) => {
-      const { start } = ownBrokers(scenario, root)
+    run: async (_, logDir) => {
+      const { start } = ownBrokers(scenario, logDir)
       let broker = await start()
       try {
         await createTopics(broker.port, ['wide'])
@@ -183,11 +183,11 @@ function restarts(what: string, work: Work): Scenario {
 /** Longer than the broker takes to find a transaction whose time is over. */
 const TIMED_OUT_MS = 12_000
 
-function logsOfGroup(root: string, groupId: string): string[] {
-  const folder = join(root, `__consumer_offsets-${coordinatorPartition(groupId, 50)}`)
-  return readdirSync(folder)
+function logsOfGroup(logDir: string, groupId: string): string[] {
+  const dir = join(logDir, `__consumer_offsets-${coordinatorPartition(groupId, 50)}`)
+  return readdirSync(dir)
     .filter((name) => name.endsWith('.log'))
-    .map((name) => join(folder, name))
+    .map((name) => join(dir, name))
 }
 
 /** Aborts a transaction while its first write is under way. */
@@ -253,13 +253,13 @@ function lateOffsets(version: number): Scenario {
           return answer?.topics[0]?.partitions[0]?.errorCode
         })
     },
-    run: async (port, root) => {
+    run: async (port, logDir) => {
       const client = await connectToCoordinators(port)
       for (const i of range(20))
         await accepted('InitProducerId', () => begin(client, 1000, `id${i}`))
       for (let i = 0; i < 1000; i++) await commit(client, 'g', ['wide'], 1000)
       await sleep(TIMED_OUT_MS)
-      const bytes = logsOfGroup(root, 'g').reduce((sum, path) => sum + statSync(path).size, 0)
+      const bytes = logsOfGroup(logDir, 'g').reduce((sum, path) => sum + statSync(path).size, 0)
       const code = (await client.call(OFFSET_FETCH, 7, stableOffsetOf('g')))?.topics[0]
         ?.partitions[0]?.errorCode
       const outcome = `1000 offsets take ${(bytes / 1e6).toFixed(1)} MB; a stable one has error ${code}`
@@ -314,7 +314,7 @@ async function offsetCounts(client: AttackClient): Promise<number[]> {
 function changingGroups(isCompacted: boolean): Scenario {
   return {
     name: `groups that change protocols at random ${isCompacted ? 'with' : 'without'} compaction, and a kill`,
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createTopics(port, ['wide'], 5)
       const client = await connectToCoordinators(port)
       if (isCompacted)
@@ -350,10 +350,10 @@ function changingGroups(isCompacted: boolean): Scenario {
         }
         await sleep(300)
       }
-      note(root, { histories, counts: await offsetCounts(client) })
+      note(logDir, { histories, counts: await offsetCounts(client) })
     },
-    run: async (port, root) => {
-      const { histories, counts } = noted(root) as { histories: string[]; counts: number[] }
+    run: async (port, logDir) => {
+      const { histories, counts } = noted(logDir) as { histories: string[]; counts: number[] }
       const now = await offsetCounts(await connectToCoordinators(port))
       const wrong = histories.filter(
         (history, i) => now[i] !== counts[i] || (now[i] === 0 && !history.includes('delete')),
@@ -381,7 +381,7 @@ export const KILLS: readonly Scenario[] = [
   lateOffsets(5),
   {
     name: 'batches of all paths in the same logs, with rolls, flushes and resets, and a kill',
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createTopics(port, ['0'], 1, { 'segment.bytes': '1048576' })
       await createTopics(port, ['1'], 1, { 'flush.messages': '3' })
       await createTopics(port, ['2'], 1, { 'segment.ms': '20' })
@@ -419,10 +419,10 @@ export const KILLS: readonly Scenario[] = [
       await sleep(8000)
       assert(await within(60, () => acknowledged.length > 0), 'no batch was acknowledged')
       isOver = true
-      writeFileSync(`${root}.json`, JSON.stringify(acknowledged))
+      writeFileSync(`${logDir}.json`, JSON.stringify(acknowledged))
     },
-    run: async (port, root) => {
-      const acknowledged = JSON.parse(readFileSync(`${root}.json`, 'utf8')) as Acknowledged[]
+    run: async (port, logDir) => {
+      const acknowledged = JSON.parse(readFileSync(`${logDir}.json`, 'utf8')) as Acknowledged[]
       const client = await AttackClient.connect(port)
       for (const [name, offset, crc] of acknowledged) {
         const answer = await client.call(FETCH, 12, {
@@ -439,7 +439,7 @@ export const KILLS: readonly Scenario[] = [
   {
     name: 'extreme settings of topics and of the broker at random, and a kill',
     retentionCheckMs: 200,
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createTopics(port, TOPICS)
       const client = await AttackClient.connect(port)
       const dynamic = [...BROKER_CONFIGS]
@@ -469,11 +469,11 @@ export const KILLS: readonly Scenario[] = [
       }
       const ends: string[] = []
       for (const topic of TOPICS) ends.push(String(await endOf(client, topic)))
-      note(root, ends)
+      note(logDir, ends)
     },
-    run: async (port, root) => {
+    run: async (port, logDir) => {
       const client = await AttackClient.connect(port)
-      const ends = noted(root) as string[]
+      const ends = noted(logDir) as string[]
       for (const [i, topic] of TOPICS.entries())
         assert.equal(String(await endOf(client, topic)), ends[i])
       return `the logs end behind all ${ends.reduce((sum, end) => sum + Number(end), 0)} records`
@@ -483,12 +483,12 @@ export const KILLS: readonly Scenario[] = [
   changingGroups(true),
   {
     name: 'the end of the offsets of a topic whose deletion a kill interrupts',
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await createWide(port, 1000)
       const client = await connectToCoordinators(port)
       assert.equal(await commitBeforeDeletion(client), 0)
       void deleteTopic(client, 'wide')
-      assert(await within(10, () => !existsSync(join(root, 'wide-0'))))
+      assert(await within(10, () => !existsSync(join(logDir, 'wide-0'))))
     },
     run: assertUnread,
   },

@@ -137,11 +137,11 @@ interface Site {
 
 /** A scenario that starts its own brokers, of the same build as the one that the runner has started. */
 function withOwnBrokers(name: string, work: (site: Site) => Promise<string>): Scenario {
-  const run: Scenario['run'] = async (_, root) => {
+  const run: Scenario['run'] = async (_, logDir) => {
     const controller = await MiniController.start(() => undefined)
-    const folder = fs.mkdtempSync('/dev/shm/kafkats-attack-')
-    const pathOf = (each: string): string => join(folder, each)
-    const words = fs.readFileSync(join(processOf(root), 'cmdline'), 'utf8').split('\0')
+    const dir = fs.mkdtempSync('/dev/shm/kafkats-attack-')
+    const pathOf = (each: string): string => join(dir, each)
+    const words = fs.readFileSync(join(processOf(logDir), 'cmdline'), 'utf8').split('\0')
     const children: ChildProcess[] = []
     const start: Site['start'] = async (dirs, { flags } = {}) => {
       const settings = [
@@ -190,7 +190,7 @@ function withOwnBrokers(name: string, work: (site: Site) => Promise<string>): Sc
       return await Promise.race([work({ controller, pathOf, idOf, start }), late])
     } finally {
       for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit')
-      fs.rmSync(folder, { recursive: true })
+      fs.rmSync(dir, { recursive: true })
     }
   }
   return { name, run }

@@ -247,15 +247,15 @@ export const transactions: Work = async function* (client, id) {
 /** Of the same build, beside the broker that is measured: only the outcome of such an scenario counts. */
 export function ownBrokers(
   scenario: Scenario,
-  root: string,
+  logDir: string,
 ): { folder: string; start: () => Promise<Target> } {
-  const words = readFileSync(join(processOf(root), 'cmdline'), 'utf8').split('\0')
+  const words = readFileSync(join(processOf(logDir), 'cmdline'), 'utf8').split('\0')
   const [script = '', , served = ''] = words.slice(words.indexOf('serve') - 1)
-  const folder = join(served, '../own')
-  mkdirSync(folder)
+  const dir = join(served, '../own')
+  mkdirSync(dir)
   return {
-    folder,
-    start: () => kafkats(join(script, '../..'), { profile: false })(scenario, folder),
+    folder: dir,
+    start: () => kafkats(join(script, '../..'), { profile: false })(scenario, dir),
   }
 }
 
@@ -264,17 +264,17 @@ export async function endOf(client: AttackClient, name = 't'): Promise<bigint | 
 }
 
 /** `root` begins with /proc/PID/root. */
-export const processOf = (root: string): string => root.split('/').slice(0, 3).join('/')
+export const processOf = (logDir: string): string => logDir.split('/').slice(0, 3).join('/')
 
 export type Table = Record<string, string | null>
 
 /** Two turns of the cleaner. */
 export const PASS_MS = 1200
 export const oneOf = <T>(all: readonly T[]): T => all[randomInt(all.length)] ?? assert.fail()
-export const note = (root: string, value: unknown): void =>
-  writeFileSync(join(root, '../note'), JSON.stringify(value))
-export const noted = (root: string): unknown =>
-  JSON.parse(readFileSync(join(root, '../note'), 'utf8'))
+export const note = (logDir: string, value: unknown): void =>
+  writeFileSync(join(logDir, '../note'), JSON.stringify(value))
+export const noted = (logDir: string): unknown =>
+  JSON.parse(readFileSync(join(logDir, '../note'), 'utf8'))
 
 export function batchOf(table: Table, options: BatchBuilderOptions = {}): Buffer {
   const builder = new BatchBuilder(options)

@@ -59,7 +59,8 @@ async function failLogins(
   return `all refused after ${(performance.now() - startedAt).toFixed(0)} ms`
 }
 
-const descriptors = (root: string): number => readdirSync(`/proc/${root.split('/')[2]}/fd`).length
+const descriptors = (logDir: string): number =>
+  readdirSync(`/proc/${logDir.split('/')[2]}/fd`).length
 
 export const CONNECTION_ATTACKS: readonly Attack[] = [
   {
@@ -76,7 +77,7 @@ export const CONNECTION_ATTACKS: readonly Attack[] = [
     name: 'idle-sweep',
     guard: 'the lane sweep',
     load: '3000 clients whose unread responses time out together',
-    run: async (port, root) => {
+    run: async (port, logDir) => {
       const sockets = await crowd(3000, () => plainSocket(port))
       const frame = frameOf(DESCRIBE_CONFIGS.request, 4, {
         resources: [{ resourceType: 2, resourceName: 'n'.repeat(16_500), configurationKeys: null }],
@@ -89,7 +90,7 @@ export const CONNECTION_ATTACKS: readonly Attack[] = [
         await sleep(1)
       }
       await sleep(6000)
-      return `${descriptors(root)} descriptors`
+      return `${descriptors(logDir)} descriptors`
     },
   },
   {

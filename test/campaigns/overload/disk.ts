@@ -54,13 +54,13 @@ async function sameBatches(port: number): Promise<void> {
 }
 
 /** Begins a segment of `t`, and removes some of its files. */
-async function rollAndRemove(port: number, root: string, files: RegExp): Promise<void> {
+async function rollAndRemove(port: number, logDir: string, files: RegExp): Promise<void> {
   const client = await AttackClient.connect(port)
   await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.bytes', '1048576')
   const builder = new BatchBuilder()
   builder.append(1n, { key: null, value: null })
   await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
-  const dir = join(root, 't-0')
+  const dir = join(logDir, 't-0')
   for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
 }
 
@@ -213,9 +213,9 @@ export const DISK_ATTACKS: readonly Attack[] = [
     guard: 'the background scans',
     load: 'a first fetch at the end of 100,000 batches without indexes, read-only',
     readOnly: true,
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       await sameBatches(port)
-      await rollAndRemove(port, root, /index$/)
+      await rollAndRemove(port, logDir, /index$/)
     },
     run: firstFetch(0, 99_990n),
   },

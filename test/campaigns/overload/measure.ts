@@ -64,9 +64,9 @@ async function measureIn(
     .filter((name) => scenario[name])
     .map((name) => `--${name}`)
   const client = fork(LIGHT, [String(port), ...flags])
-  const root = join(`/proc/${pid}/root`, work, 'root')
+  const logDir = join(`/proc/${pid}/root`, work, 'root')
   const priority = judgesTimes ? ['--low-priority'] : []
-  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, root, ...priority])
+  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, logDir, ...priority])
   try {
     const signal = AbortSignal.timeout(MAX_SCENARIO_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))

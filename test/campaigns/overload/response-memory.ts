@@ -182,12 +182,12 @@ export const RESPONSE_MEMORY_ATTACKS: readonly Attack[] = [
     name: 'aborted-list',
     guard: 'the limit of aborted transactions in a response',
     load: 'a fetch of 20 partitions with 10,000 aborted transactions each',
-    beforeKill: async (port, root) => {
+    beforeKill: async (port, logDir) => {
       const ids = range(10_000).map(BigInt)
       await abort(await withProducers(port, ids, true), ids)
       await createTopics(port, ['copies'], 20)
       // Clients would take minutes to write the same.
-      const segment = (folder: string): string => join(root, folder, `${'0'.repeat(20)}.log`)
+      const segment = (dir: string): string => join(logDir, dir, `${'0'.repeat(20)}.log`)
       for (const i of range(20)) copyFileSync(segment('t-0'), segment(`copies-${i}`))
     },
     run: async (port) => {

@@ -15,7 +15,7 @@ export interface Scenario {
   /** It serves a schema registry there instead. */
   readonly registry?: boolean
   /** Runs against an earlier broker on the same log directory, which is then killed. */
-  readonly beforeKill?: (port: number, root: string) => Promise<void>
+  readonly beforeKill?: (port: number, logDir: string) => Promise<void>
   /** After {@link beforeKill} the log directory is served with `--read-only`. */
   readonly readOnly?: boolean
   /** `log.retention.check.interval.ms`, in place of five minutes. */
@@ -23,7 +23,7 @@ export interface Scenario {
   /** The broker is node 2 of a cluster, whose metadata this function writes before the start. */
   readonly cluster?: (controller: MiniController, work: string) => void
   /** @param root the log directory, below `/proc/PID/root` of the broker */
-  readonly run: (port: number, root: string, httpPort: number) => Promise<Outcome>
+  readonly run: (port: number, logDir: string, httpPort: number) => Promise<Outcome>
 }
 
 /** A scenario of the catalogue. Each exercises one guard of the broker, and a new one needs a new guard. */

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { bashCompletion } from '../../../src/cli/completion/bash.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const flag = (name: string, more: object = {}) => ({ name, type: 'option', ...more })
 const SCRIPT = bashCompletion('kafkats', [
@@ -43,12 +43,12 @@ test('completes commands, those of a topic, flags and their values', () => {
 
 test('leaves paths to bash, which completes them', () => {
   expect(offered('read', 'ord')).toEqual([])
-  const folder = temporaryFolder()
-  mkdirSync(join(folder, 'orders-0'))
-  writeFileSync(join(folder, 'completion'), SCRIPT)
+  const dir = temporaryDir()
+  mkdirSync(join(dir, 'orders-0'))
+  writeFileSync(join(dir, 'completion'), SCRIPT)
   // -o default is what makes readline complete a path where the function offers nothing.
   const { stdout } = spawnSync('bash', ['-c', 'source ./completion; complete -p kafkats'], {
-    cwd: folder,
+    cwd: dir,
     encoding: 'utf8',
   })
   expect(stdout).toMatch(/^complete (?=.*-o default).* -F _kafkats kafkats$/m)

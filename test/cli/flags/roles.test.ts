@@ -8,9 +8,9 @@ import { startBroker } from '../../../src/server/index.ts'
 import { atEndOfFile } from '../../support/cleanup.ts'
 import { commandClasses } from '../../support/command-classes.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { inFolder } from '../../support/folders/current.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { inDir } from '../../support/folders/current.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { type CommandRun, runCommand, shellWords } from '../../support/run-command.ts'
 
 type Flag = Interfaces.FlagInput[string]
@@ -68,13 +68,13 @@ const VALUES: Readonly<Record<string, string>> = {
   'sasl-password-file': '../in.ndjson',
 }
 
-const top = temporaryFolder()
-const original = temporaryFolder()
+const top = temporaryDir()
+const original = temporaryDir()
 const current = join(top, 'current')
 let address: string
 
 beforeAll(async () => {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0, topics: { orders: {} } })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0, topics: { orders: {} } })
   atEndOfFile(() => broker.close())
   address = broker.bootstrapServers.join()
   writeFileSync(join(original, 'in.ndjson'), '{"key":"c","value":"3"}\n')
@@ -91,12 +91,12 @@ async function run(
 ): Promise<CommandRun & { readonly changed: string[] }> {
   rmSync(top, { recursive: true })
   cpSync(original, top, { recursive: true })
-  const before = folderState(top)
+  const before = dirState(top)
   const argv = words.map((word) =>
     word.replace('BROKER', address).replace('NODE', process.execPath),
   )
-  const result = await inFolder(current, () => runCommand(COMMANDS.get(id) as Command.Class, argv))
-  const after = folderState(top)
+  const result = await inDir(current, () => runCommand(COMMANDS.get(id) as Command.Class, argv))
+  const after = dirState(top)
   const names = new Set([...before.keys(), ...after.keys()])
   return { ...result, changed: [...names].filter((name) => before.get(name) !== after.get(name)) }
 }
@@ -238,10 +238,8 @@ test('the remedies work', async () => {
 })
 
 test('the library refuses an empty path, and writes nothing to the current directory', async () => {
-  const [dir, backups] = [join(temporaryFolder(), 'orders-0'), temporaryFolder()]
+  const [dir, backups] = [join(temporaryDir(), 'orders-0'), temporaryDir()]
   cpSync(join(FIXTURES, 'damaged/torn-tail/before/ledger-0'), dir, { recursive: true })
-  await expect(inFolder(backups, () => recover(dir, { backupDir: '' }))).rejects.toThrow(
-    'backupDir',
-  )
+  await expect(inDir(backups, () => recover(dir, { backupDir: '' }))).rejects.toThrow('backupDir')
   expect(readdirSync(backups)).toEqual([])
 })

@@ -2,18 +2,18 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
 
 async function run(text: string, status = 0): Promise<{ stdout: string; stderr: string }> {
   const dir = join(FIXTURES, 'broker-4.1.0', 'keyed-0')
-  const folder = temporaryFolder()
+  const directory = temporaryDir()
   const address = /CLUSTER|URL/.test(text) ? `127.0.0.1:${(await served()).address.port}` : ''
   const places: Record<string, string> = {
     DIR: dir,
     LOG: join(dir, '00000000000000000000.log'),
-    NEW: join(folder, 'new-0'),
+    NEW: join(directory, 'new-0'),
     CLUSTER: address,
     URL: `http://${address}`,
   }
@@ -25,8 +25,8 @@ async function run(text: string, status = 0): Promise<{ stdout: string; stderr: 
     stdin: '{"value":"a"}\n',
   })
   expect(exitStatus, stderr).toBe(status)
-  if (status !== 0) expect(readdirSync(folder)).toEqual([])
-  return { stdout: stdout.replaceAll(folder, ''), stderr }
+  if (status !== 0) expect(readdirSync(directory)).toEqual([])
+  return { stdout: stdout.replaceAll(directory, ''), stderr }
 }
 
 test.each([

@@ -15,8 +15,8 @@ import { exportRecords, readRecords } from '../../../src/operations/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { copyAsBroker } from '../../support/folders/replicas.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jbodNode } from '../../support/folders/unpacked.ts'
 import { skipUnlessTaken } from '../../support/part.ts'
 import { commandNamed } from '../../support/readers.ts'
@@ -33,7 +33,7 @@ const { first, second } = jbodNode()
 /** Runs a line in which PATH stands for the paths, and NEW for one in an empty directory. */
 async function run(line: string, ...paths: string[]) {
   const [name = '', ...words] = line.split(' ')
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const argv = words.flatMap((word) =>
     word === 'PATH' ? paths : word.replace('NEW', `${dir}/new`),
   )
@@ -79,7 +79,7 @@ describe('one disk of two', () => {
   })
 
   it('is refused also if the other cannot be found, or beside other brokers', async () => {
-    const [alone, other] = [join(temporaryFolder(), 'data'), join(temporaryFolder(), 'data')]
+    const [alone, other] = [join(temporaryDir(), 'data'), join(temporaryDir(), 'data')]
     cpSync(first, alone, { recursive: true })
     copyAsBroker(first, other, 9)
     for (const paths of [[alone], [alone, other]]) {
@@ -90,11 +90,11 @@ describe('one disk of two', () => {
 
   it('is not erased from', async () => {
     const node = jbodNode()
-    const before = folderState(node.top)
+    const before = dirState(node.top)
     const line = 'erase PATH --topic orders --key k1'
     const { exitStatus, stderr } = await run(line, node.first)
     expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(node.second)])
-    expect(folderState(node.top)).toEqual(before)
+    expect(dirState(node.top)).toEqual(before)
     expect((await run(`${line} --partition 0`, node.first)).exitStatus).toBe(0)
     expect((await run(line, node.first, node.second)).exitStatus).toBe(0)
   })
@@ -153,7 +153,7 @@ describe('a tiered partition without its bucket', () => {
   })
 
   it('continues an export that has the remote records, and no other', async () => {
-    const file = join(temporaryFolder(), 'orders.ndjson')
+    const file = join(temporaryDir(), 'orders.ndjson')
     const resume = (...more: string[]) =>
       run('export PATH --topic orders --resume', BROKER, '-o', file, ...more)
     const remote = ['--remote', tiered.bucket]
@@ -167,7 +167,7 @@ describe('a tiered partition without its bucket', () => {
 })
 
 it('stream fails for a gzipped segment that it leaves out of its range', async () => {
-  const dir = join(temporaryFolder(), 'payments-0')
+  const dir = join(temporaryDir(), 'payments-0')
   const bytesOf = (base: bigint) =>
     readFileSync(join(FIXTURES, 'broker-4.1.0/payments-0', logFileName(base)))
   mkdirSync(dir)
@@ -179,7 +179,7 @@ it('stream fails for a gzipped segment that it leaves out of its range', async (
 })
 
 it('readRecords and exportRecords reject a part', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const options = { topic: 'orders', onNote: () => undefined }
   const output = join(dir, 'orders.csv')
   for (const [path, text] of [
@@ -208,7 +208,7 @@ describe.each(['adopt', 'restore'])('%s of a directory with another log', (comma
     ['old/outbox-0', 'Hint: name it too', ['old']],
   ])('gives a hint that works for %s', async (name, hint, others) => {
     skipUnlessTaken(2)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(join(FIXTURES, 'broker-4.1.0/orders-none-0'), join(dir, 'orders-0'), { recursive: true })
     cpSync(join(FIXTURES, 'broker-4.1.0/keyed-0'), join(dir, name), { recursive: true })
     expect(await take(dir)).toMatchObject({
@@ -225,7 +225,7 @@ describe.each(['adopt', 'restore'])('%s of a directory with another log', (comma
 describe('restore', () => {
   /** A copy of a broker's directory that has only some partitions of `keyed`. */
   function withSomeKeyed(...names: string[]): string {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (const name of ['meta.properties', 'keyed-0', 'keyed-2', ...names])
       cpSync(join(FIXTURES, 'broker-4.1.0', name), join(dir, name), { recursive: true })
     return dir

@@ -4,17 +4,17 @@ import { describe, expect, it } from 'vitest'
 import { exportRecords, topics, verify } from '../../../src/operations/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
 import { copyAsBroker, setMeta } from '../../support/folders/replicas.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jbodNode } from '../../support/folders/unpacked.ts'
-import { rootWith, runLine } from '../../support/readers.ts'
+import { logDirWith, runLine } from '../../support/readers.ts'
 import { TieredSet } from '../../support/remote/tiered-fixtures.ts'
 
 const OTHER_ID = 'ckmGzLGRTFqDZNZ2RXHV2A'
-const model = rootWith(temporaryFolder(), ['keyed-0', 'keyed-1', '__consumer_offsets-0'])
+const model = logDirWith(temporaryDir(), ['keyed-0', 'keyed-1', '__consumer_offsets-0'])
 
 function cluster(): string {
-  const top = temporaryFolder()
+  const top = temporaryDir()
   for (const id of [1, 2, 3]) copyAsBroker(model, join(top, `b${id}`), id)
   return top
 }
@@ -31,7 +31,7 @@ describe('the brokers of a real Kafka with tiered storage', () => {
     [false, 615],
     [true, 1230],
   ])('are exported with allReplicas: %s', async (allReplicas, count) => {
-    const output = join(temporaryFolder(), 'out.ndjson')
+    const output = join(temporaryDir(), 'out.ndjson')
     await exportRecords(set.path('.'), {
       topic: 'overlap',
       remote: set.bucket,
@@ -55,7 +55,7 @@ describe('verify', () => {
     [{ 'cluster.id': OTHER_ID }, `cluster.id ${OTHER_ID} differs`],
   ])("finds a disk with %j among a node's", async (changes, message) => {
     const { first, second } = jbodNode()
-    const other = copyAsBroker(first, temporaryFolder(), 2)
+    const other = copyAsBroker(first, temporaryDir(), 2)
     expect(await fatalIn(first, second, other)).toBe('')
     setMeta(second, changes)
     expect(await fatalIn(first, second)).toContain(message)
@@ -100,42 +100,42 @@ it("adopt takes the number of partitions from a controller's metadata", async ()
   const top = cluster()
   for (const dir of ['b1/keyed-0', 'b1/keyed-1', 'b2/keyed-1', 'b3'])
     rmSync(join(top, dir), { recursive: true })
-  const root = temporaryFolder()
-  await runLine(`adopt '${top}' --into '${root}' --accept-loss`)
-  expect(await topics(root)).toMatchObject([{ partitionsOfCluster: 2 }])
+  const logDir = temporaryDir()
+  await runLine(`adopt '${top}' --into '${logDir}' --accept-loss`)
+  expect(await topics(logDir)).toMatchObject([{ partitionsOfCluster: 2 }])
 })
 
 it('adopt takes an intact replica in the place of its damaged equal', async () => {
-  const top = temporaryFolder()
-  copyAsBroker(rootWith(join(top, 'b1'), ['payments-0']), join(top, 'b2'), 2)
+  const top = temporaryDir()
+  copyAsBroker(logDirWith(join(top, 'b1'), ['payments-0']), join(top, 'b2'), 2)
   const log = join(top, 'b1/payments-0', logFileName(0n))
   writeFileSync(log, readFileSync(log).fill(1, 70, 74))
-  const root = temporaryFolder()
-  expect((await runLine(`adopt '${top}' --into '${root}'`)).stderr).toContain('in its place')
-  expect(await verify(root)).toMatchObject({ ok: true })
+  const logDir = temporaryDir()
+  expect((await runLine(`adopt '${top}' --into '${logDir}'`)).stderr).toContain('in its place')
+  expect(await verify(logDir)).toMatchObject({ ok: true })
 })
 
 it('offsets are not reset in one replica alone', async () => {
   const top = cluster()
-  const before = folderState(top)
+  const before = dirState(top)
   const { stderr } = await runLine(
     `groups '${top}' --reset-offsets --group g --topic keyed --to-earliest --execute`,
   )
   expect(stderr).toContain('one node')
-  expect(folderState(top)).toEqual(before)
+  expect(dirState(top)).toEqual(before)
 })
 
 it.each(['export --topic payments --force -o', 'adopt --into'])(
   '%s reports damage in the chosen replica, and succeeds after the repair that it names',
   async (command) => {
-    const top = temporaryFolder()
-    const root = rootWith(join(top, 'b1'), ['payments-0'])
-    copyAsBroker(root, join(top, 'b2'), 2)
-    const log = join(root, 'payments-0', logFileName(0n))
+    const top = temporaryDir()
+    const logDir = logDirWith(join(top, 'b1'), ['payments-0'])
+    copyAsBroker(logDir, join(top, 'b2'), 2)
+    const log = join(logDir, 'payments-0', logFileName(0n))
     writeFileSync(log, readFileSync(log).fill(1, 70, 74))
     const other = join(top, 'b2/payments-0', logFileName(20n))
     writeFileSync(other, readFileSync(other).fill(1, 1000, 1004))
-    const line = `${command} '${join(temporaryFolder(), 'out.ndjson')}' '${top}'`
+    const line = `${command} '${join(temporaryDir(), 'out.ndjson')}' '${top}'`
     const { stderr, exitStatus } = await runLine(line)
     expect(exitStatus).toBe(3)
     const [, repair = ''] = /"kafkats (recover [^"]+)"\s+repairs it/.exec(stderr) ?? []

@@ -14,8 +14,8 @@ import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
 import { openedLines } from '../../../src/render/opened-logs.ts'
 import { startBroker } from '../../../src/server/index.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jbodNode } from '../../support/folders/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
@@ -41,10 +41,10 @@ async function findingsOf(paths: readonly string[]): Promise<{ status: number; f
 describe('a command that writes to one log directory of several', () => {
   it('serve refuses each of them and changes nothing', async () => {
     const { top, first, second } = jbodNode()
-    const before = folderState(top)
+    const before = dirState(top)
     await expect(startBroker({ dir: first, port: 0, acceptLoss: true })).rejects.toThrow(ON_SECOND)
     await expect(startBroker({ dir: second, port: 0 })).rejects.toThrow('the metadata log is in')
-    expect(folderState(top)).toEqual(before)
+    expect(dirState(top)).toEqual(before)
   })
 
   it('serve creates the partitions of a disk that cannot be found only if their loss is accepted', async () => {
@@ -55,7 +55,7 @@ describe('a command that writes to one log directory of several', () => {
 
   it('creates no partition that another disk has', async () => {
     const { top, first, second } = jbodNode()
-    const names = (): string[] => [...folderState(top).keys()]
+    const names = (): string[] => [...dirState(top).keys()]
     const before = names()
     const stdin = 'a\n'
     const runs = [
@@ -81,7 +81,7 @@ describe('a command that writes to one log directory of several', () => {
 
   it('adopt makes one log directory of all of them', async () => {
     const { first, second } = jbodNode()
-    const into = join(temporaryFolder(), 'new')
+    const into = join(temporaryDir(), 'new')
     expect(
       await runCommand(Adopt, [second, first, '--into', into, '--release-version=4.1']),
     ).toMatchObject({ stderr: '' })

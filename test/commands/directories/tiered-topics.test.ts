@@ -16,15 +16,16 @@ import Topics from '../../../src/commands/topics.ts'
 import Transactions from '../../../src/commands/transactions.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { unpackedFixture } from '../../support/folders/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
 
 /** The log directory of a broker with tiered storage, without its bucket. Of `orders-0`, offsets 0 to 439 are only remote. */
-const tieredRoot = (): string => join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
-const ROOT = tieredRoot()
+const tieredLogDir = (): string =>
+  join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
+const ROOT = tieredLogDir()
 const ORDERS = join(ROOT, 'orders-0')
 const REMOTE = 'offsets 0 to 439 of orders-0 are only in remote storage'
 
@@ -112,7 +113,7 @@ describe('reading a tiered partition without its bucket', () => {
   })
 
   it('copy, adopt and serve --read-only say what they lack', async () => {
-    const to = temporaryFolder()
+    const to = temporaryDir()
     for (const run of [
       await runCommand(Copy, [ORDERS, join(to, 'copy'), '--skip-damaged']),
       await runCommand(Adopt, [ORDERS, '--into', join(to, 'new'), '--accept-loss']),
@@ -127,34 +128,34 @@ describe('reading a tiered partition without its bucket', () => {
 
 describe('changing a tiered partition', () => {
   it('is refused where Kafka would lose remote segments', async () => {
-    const root = tieredRoot()
-    const dir = join(root, 'orders-0')
-    const before = folderState(root)
+    const logDir = tieredLogDir()
+    const dir = join(logDir, 'orders-0')
+    const before = dirState(logDir)
     const runs = [
       await runCommand(Retain, [dir, '--config', 'retention.bytes=9000']),
       await runCommand(Retain, [dir, '--config', 'remote.storage.enable=false']),
       await runCommand(Compact, [dir, '--config', 'cleanup.policy=compact']),
       await runCommand(Truncate, [dir, '--to-offset', '100']),
-      await runCommand(Adopt, [join(ROOT, 'not-tiered-0'), '--into', root]),
+      await runCommand(Adopt, [join(ROOT, 'not-tiered-0'), '--into', logDir]),
     ]
     for (const { stderr, exitStatus } of runs) {
       expect(stderr).toContain('tiered storage')
       expect(exitStatus).not.toBe(0)
     }
-    expect(folderState(root)).toEqual(before)
+    expect(dirState(logDir)).toEqual(before)
   })
 
   it('is refused by the checkpoints alone, which the user can overrule', async () => {
-    const root = tieredRoot()
-    rmSync(join(root, '__cluster_metadata-0'), { recursive: true })
-    const args = [join(root, 'orders-0'), '--config', 'retention.bytes=9000']
+    const logDir = tieredLogDir()
+    rmSync(join(logDir, '__cluster_metadata-0'), { recursive: true })
+    const args = [join(logDir, 'orders-0'), '--config', 'retention.bytes=9000']
     expect((await runCommand(Retain, args)).stderr).toContain('seems to have tiered storage')
     const overruled = await runCommand(Retain, [...args, '--config', 'remote.storage.enable=false'])
     expect(overruled.exitStatus).toBe(0)
   })
 
   it('keeps the snapshot at the first local offset of a lone copy that --config calls tiered', async () => {
-    const dir = join(temporaryFolder(), 'payments-0')
+    const dir = join(temporaryDir(), 'payments-0')
     cpSync(join(ROOT, 'payments-0'), dir, { recursive: true })
     const snapshot = join(dir, '00000000000000000533.snapshot')
     const before = readFileSync(snapshot)
@@ -166,9 +167,9 @@ describe('changing a tiered partition', () => {
   })
 
   it('is refused for a lone copy that --config calls tiered', async () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     cpSync(ORDERS, dir, { recursive: true })
-    const before = folderState(dir)
+    const before = dirState(dir)
     const args = [dir, '--config', 'remote.storage.enable=true']
     const runs = [
       await runCommand(Truncate, [...args, '--to-offset', '100']),
@@ -178,12 +179,12 @@ describe('changing a tiered partition', () => {
       expect(stderr).toContain('tiered storage')
       expect(exitStatus).not.toBe(0)
     }
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
   })
 
   it('keeps the log start, the older epochs and the snapshot at the first local offset', async () => {
-    const root = tieredRoot()
-    const dir = join(root, 'payments-0')
+    const logDir = tieredLogDir()
+    const dir = join(logDir, 'payments-0')
     const kept = (): Buffer[] =>
       [
         '00000000000000000533.snapshot',
@@ -200,20 +201,20 @@ describe('changing a tiered partition', () => {
     ]
     expect(runs.map(({ exitStatus }) => exitStatus)).toEqual([0, 0, 0, 0])
     expect(kept()).toEqual(before)
-    expect(readFileSync(join(root, 'log-start-offset-checkpoint'), 'utf8')).toContain(
+    expect(readFileSync(join(logDir, 'log-start-offset-checkpoint'), 'utf8')).toContain(
       '\npayments 0 0\n',
     )
   })
 
   it('moves the log start into remote storage only as far as asked, and says what follows', async () => {
-    const root = tieredRoot()
+    const logDir = tieredLogDir()
     const { stdout } = await runCommand(Truncate, [
-      join(root, 'orders-0'),
+      join(logDir, 'orders-0'),
       '--before-offset',
       '100',
     ])
     expect(stdout).toContain('deletes the remote segments below offset 100')
-    expect(readFileSync(join(root, 'log-start-offset-checkpoint'), 'utf8')).toContain(
+    expect(readFileSync(join(logDir, 'log-start-offset-checkpoint'), 'utf8')).toContain(
       '\norders 0 100\n',
     )
   })

@@ -13,7 +13,7 @@ import Segments from '../../../src/commands/segments.ts'
 import Stats from '../../../src/commands/stats.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { requireDataRoot } from '../../../src/sources/locate/data-root.ts'
+import { requireLogDir } from '../../../src/sources/locate/data-root.ts'
 import { infoOf } from '../../../src/operations/summary/info.ts'
 import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
@@ -21,7 +21,7 @@ import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../../support/folders/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
@@ -60,7 +60,7 @@ describe('a path is known by its content', () => {
           expect(stderr).toContain(`${volume}/kafka-log1`)
         expect(exitStatus).not.toBe(0)
       }
-      expect(() => requireDataRoot(volume, diskFileSystem)).toThrow(
+      expect(() => requireLogDir(volume, diskFileSystem)).toThrow(
         'neither a partition nor a log directory',
       )
       expect(readdirSync(volume)).toEqual(['kafka-log1'])
@@ -75,7 +75,7 @@ describe('a path is known by its content', () => {
   })
 
   it("Redpanda's files are foreign", async () => {
-    const file = join(temporaryFolder(), 'kafka/orders/0_4/0-1-v1.log')
+    const file = join(temporaryDir(), 'kafka/orders/0_4/0-1-v1.log')
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, Buffer.alloc(100, 7))
     for (const path of [file, dirname(file), join(file, '../../../..')]) {
@@ -100,7 +100,7 @@ describe('a path is known by its content', () => {
     const copy = join(dirname(dir), 'ledger.orig')
     renameSync(dir, copy)
     expect(await findingsOf(copy)).toBe(expected)
-    const saved = join(temporaryFolder(), 'saved')
+    const saved = join(temporaryDir(), 'saved')
     expect((await runCommand(Recover, [copy, '--salvage', saved])).exitStatus).toBe(0)
     expect(readdirSync(saved)).toEqual(['ledger.orig-0'])
     expect((await runCommand(Recover, [copy, '--accept-loss'])).exitStatus).toBe(0)
@@ -108,11 +108,11 @@ describe('a path is known by its content', () => {
   })
 
   it('adopt brings back a topic that was deleted', async () => {
-    const root = join(unpackedFixture('directories/deleted-topic'), 'kafka-logs')
-    const dirs = readdirSync(root).flatMap((name) =>
-      name.endsWith('-delete') ? join(root, name) : [],
+    const logDir = join(unpackedFixture('directories/deleted-topic'), 'kafka-logs')
+    const dirs = readdirSync(logDir).flatMap((name) =>
+      name.endsWith('-delete') ? join(logDir, name) : [],
     )
-    const into = join(temporaryFolder(), 'new')
+    const into = join(temporaryDir(), 'new')
     expect((await runCommand(Adopt, [...dirs, '--into', into])).exitStatus).toBe(0)
     expect((await runCommand(Read, [into, '--topic', 'audit', '--count'])).stdout).toBe('20\n')
   })
@@ -120,14 +120,14 @@ describe('a path is known by its content', () => {
 
 describe('no alarm for', () => {
   it('the line ends of a Kafka on Windows', async () => {
-    const root = join(unpackedFixture('directories/windows'), 'kafka-logs')
-    const { stdout, exitStatus } = await runCommand(Verify, [root, ...STRICT, '--verbose'])
+    const logDir = join(unpackedFixture('directories/windows'), 'kafka-logs')
+    const { stdout, exitStatus } = await runCommand(Verify, [logDir, ...STRICT, '--verbose'])
     expect(stdout).not.toMatch(/E1-format|K8-metadata-edited/)
     expect(exitStatus).toBe(0)
   })
 
   it('a partition that was copied alone after DeleteRecords', async () => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     for (const stdin of ['a\n', 'b\n', 'c\n']) await runCommand(Append, [dir], { stdin })
     for (const start of [1, 2, 3]) {
       writeFileSync(join(dir, 'leader-epoch-checkpoint'), `0\n1\n0 ${start}\n`)
@@ -136,7 +136,7 @@ describe('no alarm for', () => {
   })
 
   it('a control batch that the cleaner has emptied', async () => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     const producer = ['--producer-id', '7', '--transactional', '--commit']
     expect((await runCommand(Append, [dir, ...producer], { stdin: 'a\n' })).exitStatus).toBe(0)
     const log = readFileSync(join(dir, FIRST_LOG))
@@ -150,7 +150,7 @@ describe('no alarm for', () => {
   })
 
   it.each([1, 2, 3, 4])('an empty batch that names codec %i', async (attributes) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await runCommand(Append, [dir], { stdin: 'a\n' })
     const data = readFileSync(join(dir, FIRST_LOG))
     data.writeBigInt64BE(1n)
@@ -180,14 +180,14 @@ describe('what a person reads last', () => {
     const later = Date.parse('2030-01-01')
     expect(infoOf(sourceAt([first]), BigInt(later)).notes.join()).toMatch(deletes)
     expect(infoOf(sourceAt([first]), 0n).notes.join()).not.toContain('deletes')
-    const page = join(temporaryFolder(), 'report.html')
+    const page = join(temporaryDir(), 'report.html')
     await runCommand(Report, [first, '--html', page, '--now', String(later)])
     expect(/<header>[^]*<\/header>/.exec(readFileSync(page, 'utf8'))?.[0]).toMatch(deletes)
   })
 
   it('serve begins retention after log.initial.task.delay.ms', async () => {
     const start = async (delay: string, interval: string): Promise<() => bigint | undefined> => {
-      const dir = join(temporaryFolder(), 'data')
+      const dir = join(temporaryDir(), 'data')
       await runCommand(Append, [join(dir, 't-0'), '--now', '1000'], { stdin: 'a\n' })
       const broker = await served({
         dir,
@@ -208,7 +208,7 @@ describe('what a person reads last', () => {
   it('the report marks where the damage is', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
     const pageOf = async (): Promise<string> => {
-      const page = join(temporaryFolder(), 'report.html')
+      const page = join(temporaryDir(), 'report.html')
       await runCommand(Report, [dir, '--html', page])
       return readFileSync(page, 'utf8')
     }

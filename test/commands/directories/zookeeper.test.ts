@@ -9,25 +9,25 @@ import Topics from '../../../src/commands/topics.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { setMeta } from '../../support/folders/replicas.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jbodNode } from '../../support/folders/unpacked.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
 const CLUSTER_ID = 'q1Sh-9_ISia_zwGINzRvyQ'
-const metaOf = (root: string): string => join(root, 'meta.properties')
-const asVersion0 = (root: string): void =>
-  setMeta(root, { version: 0, 'node.id': null, 'broker.id': 1 })
+const metaOf = (logDir: string): string => join(logDir, 'meta.properties')
+const asVersion0 = (logDir: string): void =>
+  setMeta(logDir, { version: 0, 'node.id': null, 'broker.id': 1 })
 
 /** The log directory of a broker with ZooKeeper that has some partitions of `keyed`. */
 function brokerWith(id: number, ...partitions: number[]): string {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const n of partitions)
-    cpSync(join(FIXTURES, `broker-4.1.0/keyed-${n % 4}`), join(root, `keyed-${n}`), {
+    cpSync(join(FIXTURES, `broker-4.1.0/keyed-${n % 4}`), join(logDir, `keyed-${n}`), {
       recursive: true,
     })
-  writeFileSync(metaOf(root), `version=0\nbroker.id=${id}\ncluster.id=${CLUSTER_ID}\n`)
-  return root
+  writeFileSync(metaOf(logDir), `version=0\nbroker.id=${id}\ncluster.id=${CLUSTER_ID}\n`)
+  return logDir
 }
 
 describe('a directory of ZooKeeper', () => {
@@ -37,23 +37,23 @@ describe('a directory of ZooKeeper', () => {
     expect(text).toContain('would rename all partitions as strays')
     const words = shellWords(/"kafkats adopt (.*?)"/.exec(text)?.[1] ?? '')
     expect(
-      await succeeds(Adopt, ...words.map((word) => (word === 'NEW' ? temporaryFolder() : word))),
+      await succeeds(Adopt, ...words.map((word) => (word === 'NEW' ? temporaryDir() : word))),
     ).toContain(`for Kafka 3.9 or later, with node.id=1001 and the cluster id ${CLUSTER_ID}`)
   })
 
   it('needs no meta.properties, and gets version 0 if ids are given', async () => {
-    const root = copyFixture('releases/1.1.1')
-    rmSync(metaOf(root))
-    expect(await succeeds(Verify, root, '--fail-on=warning')).toContain(
+    const logDir = copyFixture('releases/1.1.1')
+    rmSync(metaOf(logDir))
+    expect(await succeeds(Verify, logDir, '--fail-on=warning')).toContain(
       'A broker with ZooKeeper can start',
     )
-    await succeeds(Reindex, root)
-    expect((await runCommand(Reindex, [root, '--cluster-id', CLUSTER_ID])).stderr).toContain(
+    await succeeds(Reindex, logDir)
+    expect((await runCommand(Reindex, [logDir, '--cluster-id', CLUSTER_ID])).stderr).toContain(
       '--into NEW --release-version 3.9',
     )
-    expect(existsSync(metaOf(root))).toBe(false)
-    await succeeds(Reindex, root, '--node-id=0')
-    expect(readFileSync(metaOf(root), 'utf8')).toMatch(/\nbroker.id=0\nversion=0\n$/)
+    expect(existsSync(metaOf(logDir))).toBe(false)
+    await succeeds(Reindex, logDir, '--node-id=0')
+    expect(readFileSync(metaOf(logDir), 'utf8')).toMatch(/\nbroker.id=0\nversion=0\n$/)
   })
 
   it('gets an emptied meta.properties back from its other disk', async () => {
@@ -82,22 +82,22 @@ describe('a directory of ZooKeeper', () => {
 })
 
 it('says what holds for each mode if no file tells which it is', async () => {
-  const root = brokerWith(2, 0)
-  rmSync(metaOf(root))
-  writeFileSync(join(root, '.kafka_cleanshutdown'), '')
-  expect(await succeeds(Verify, root)).toContain('No file tells whether')
-  const argv = [root, '--node-id=2', '--cluster-id', CLUSTER_ID, '--dry-run']
+  const logDir = brokerWith(2, 0)
+  rmSync(metaOf(logDir))
+  writeFileSync(join(logDir, '.kafka_cleanshutdown'), '')
+  expect(await succeeds(Verify, logDir)).toContain('No file tells whether')
+  const argv = [logDir, '--node-id=2', '--cluster-id', CLUSTER_ID, '--dry-run']
   expect((await runCommand(Reindex, argv)).stdout).toContain(
     'remove it if the broker uses ZooKeeper',
   )
-  writeFileSync(join(root, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":-1}')
+  writeFileSync(join(logDir, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":-1}')
   expect((await runCommand(Reindex, argv)).stdout).toContain('in version 0')
 })
 
 describe('a directory of KRaft', () => {
   it('is one with version 0 too, on each of its disks', async () => {
     const { first, second } = jbodNode()
-    for (const root of [first, second]) asVersion0(root)
+    for (const logDir of [first, second]) asVersion0(logDir)
     rmSync(join(second, 'orders-1/partition.metadata'))
     for (const paths of [[first, second], [second]]) {
       const { stdout: text } = await runCommand(Verify, paths)
@@ -121,18 +121,20 @@ describe('a directory of KRaft', () => {
 
 describe('a gap in the partition numbers', () => {
   it('is noted by readers, and adopt says what it has guessed', async () => {
-    const root = brokerWith(2, 0, 2)
+    const logDir = brokerWith(2, 0, 2)
     const note = 'at least keyed-1 is not here'
     for (const command of [Verify, Topics, Info])
-      expect(await succeeds(command, root)).toContain(note)
-    expect(await succeeds(Read, root, '--topic=keyed', '--count')).toContain(note)
-    expect(await succeeds(Adopt, root, '--into', temporaryFolder())).toContain('keyed (2 of 3)')
+      expect(await succeeds(command, logDir)).toContain(note)
+    expect(await succeeds(Read, logDir, '--topic=keyed', '--count')).toContain(note)
+    expect(await succeeds(Adopt, logDir, '--into', temporaryDir())).toContain('keyed (2 of 3)')
   })
 
   it('is not noted for a chosen partition, or if another broker fills it', async () => {
-    const root = brokerWith(2, 0, 2)
+    const logDir = brokerWith(2, 0, 2)
     for (const more of ['--partition=2', brokerWith(3, 1)])
-      expect(await succeeds(Read, root, more, '--topic=keyed', '--count')).not.toContain('not here')
+      expect(await succeeds(Read, logDir, more, '--topic=keyed', '--count')).not.toContain(
+        'not here',
+      )
   })
 
   it('is counted, however wide it is', async () => {

@@ -14,7 +14,7 @@ import {
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
 import { damaged, prepared } from '../../support/durability/writers.ts'
 import { numberedBatch } from '../../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { writeReplica } from '../../support/folders/written-replicas.ts'
 import { needLinux } from '../../support/linux.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -32,12 +32,12 @@ function syncInVain(path: string): void {
 
 /** A log directory whose broker was killed. */
 function killedBroker(partitions: number): string {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (let n = 0; n < partitions; n++)
-    writeReplica(join(root, `t-${n}`), { segmentBytes: 100_000, batches: 4 })
+    writeReplica(join(logDir, `t-${n}`), { segmentBytes: 100_000, batches: 4 })
   for (const name of [CLEAN_SHUTDOWN_NAME, RECOVERY_POINT_CHECKPOINT_NAME])
-    fs.rmSync(join(root, name))
-  return root
+    fs.rmSync(join(logDir, name))
+  return logDir
 }
 
 /** Empties a file, and returns what writes it again. */
@@ -57,12 +57,12 @@ describe('after a writer that was killed in a failed sync', () => {
     ['append', Append, ['--value=later']],
     ['recover', Recover, []],
   ])('%s writes the end of the log again', async (_, command, flags) => {
-    const root = temporaryFolder()
-    const dir = join(root, 't-0')
+    const logDir = temporaryDir()
+    const dir = join(logDir, 't-0')
     let isKilled = false
     const isFailing = failing(/\.log$/)
     const { unsynced } = await onFailingDisk(
-      root,
+      logDir,
       (path) => isKilled && isFailing(path),
       async () => {
         const log = Log.open(dir)
@@ -77,7 +77,7 @@ describe('after a writer that was killed in a failed sync', () => {
   })
 
   it('a broker with flush.messages does so before it acknowledges a record', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const options = { dir, port: 0, topics: { t: { config: { 'flush.messages': '1' } } } }
     const first = await startBroker(options)
     await first.seed('t', [{ value: 'first' }])
@@ -95,38 +95,38 @@ describe('after a writer that was killed in a failed sync', () => {
   })
 
   it.each([2, 12])('recover of %d partitions writes the indexes again', async (partitions) => {
-    const root = killedBroker(partitions)
-    const index = join(root, 't-1', LOG.replace('.log', '.timeindex'))
+    const logDir = killedBroker(partitions)
+    const index = join(logDir, 't-1', LOG.replace('.log', '.timeindex'))
     const write = withheld(index)
-    const { unsynced } = await onFailingDisk(root, failing(/\.timeindex$/), async () => {
+    const { unsynced } = await onFailingDisk(logDir, failing(/\.timeindex$/), async () => {
       write()
       syncInVain(index)
-      expect(await statusOf(Recover, [root])).toBe(0)
+      expect(await statusOf(Recover, [logDir])).toBe(0)
     })
     expect(unsynced).toEqual([])
   })
 })
 
 it('a failed sync of the whole disk loses nothing that a broker had left in the cache', async () => {
-  const root = killedBroker(12)
-  const write = withheld(join(root, 't-1', LOG))
+  const logDir = killedBroker(12)
+  const write = withheld(join(logDir, 't-1', LOG))
   const isFirst = failing(/./)
   const { unsynced } = await onFailingDisk(
-    root,
+    logDir,
     (path, isDisk) => isDisk && isFirst(path),
     async () => {
       write()
-      expect((await runCommand(Recover, [root])).stderr).toContain('cannot sync the disk')
-      expect(await statusOf(Recover, [root])).toBe(0)
+      expect((await runCommand(Recover, [logDir])).stderr).toContain('cannot sync the disk')
+      expect(await statusOf(Recover, [logDir])).toBe(0)
     },
   )
   expect(unsynced).toEqual([])
 })
 
 it('a repeated repair that finds nothing to do still syncs what the first has left', async () => {
-  const root = await prepared([damaged('torn-tail')])
-  const dir = join(root, 'ledger-0')
-  const { unsynced } = await onFailingDisk(root, failing(/160\.timeindex$/), async () => {
+  const logDir = await prepared([damaged('torn-tail')])
+  const dir = join(logDir, 'ledger-0')
+  const { unsynced } = await onFailingDisk(logDir, failing(/160\.timeindex$/), async () => {
     expect(await statusOf(Recover, [dir, '--no-backup'])).toBe(1)
     expect(await statusOf(Recover, [dir, '--no-backup'])).toBe(0)
   })

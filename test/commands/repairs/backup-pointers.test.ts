@@ -13,8 +13,8 @@ import Verify from '../../../src/commands/verify.ts'
 import { retainPartition } from '../../../src/operations/repair/retain.ts'
 import { backupsElsewhere, logFileName, storageIoError } from '../../../src/storage/index.ts'
 import { closedDisk, DIR, repairOptions, TARGET } from '../../support/folders/repair-disk.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { logsOf, nth } from '../../support/folders/written-replicas.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -25,7 +25,7 @@ const BACKUP = join('t-0', 'kafkats-cut-20360101T000000Z')
 
 /** The keys ann, eve, eve and bob each have a segment. */
 async function partition(): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   for (const key of ['ann', 'eve', 'eve', 'bob'])
     await succeeds(Append, dir, `--key=${key}`, '--value=x', '--config=segment.bytes=100')
   return dir
@@ -55,7 +55,7 @@ it.each<[string, (dir: string, ...flags: string[]) => Promise<unknown>]>([
     },
   ],
 ])('erase finds the backup of %s below --backup-dir, until it is gone', async (_, repair) => {
-  const [dir, disk] = [await partition(), temporaryFolder()]
+  const [dir, disk] = [await partition(), temporaryDir()]
   const backup = join(disk, BACKUP)
   await repair(dir, `--backup-dir=${disk}`, '--yes', NOW)
   expect(readFileSync(join(dir, POINTER), 'utf8')).toBe(`${backup}\n`)
@@ -73,19 +73,19 @@ it.each<[string, (dir: string, ...flags: string[]) => Promise<unknown>]>([
 })
 
 it('backups of one second on two disks have a pointer each, which restore removes', async () => {
-  const [dir, first, second] = [await partition(), temporaryFolder(), temporaryFolder()]
-  const before = folderBytes(dir)
+  const [dir, first, second] = [await partition(), temporaryDir(), temporaryDir()]
+  const before = dirBytes(dir)
   await succeeds(Truncate, dir, '--to-offset=3', `--backup-dir=${first}`, '--yes', NOW)
   await succeeds(Truncate, dir, '--to-offset=1', `--backup-dir=${second}`, '--yes', NOW)
   const [older, newer] = [join(first, BACKUP), join(second, `${BACKUP}-2`)]
   expect(pointersIn(dir)).toEqual([POINTER, `${POINTER}-2`])
   for (const backup of [newer, older]) await succeeds(Restore, backup)
-  expect(folderBytes(dir)).toEqual(before)
+  expect(dirBytes(dir)).toEqual(before)
 })
 
 it('a pointer is no finding of verify, and a copy does not get it', async () => {
-  const [dir, copy] = [await partition(), join(temporaryFolder(), 't-0')]
-  await succeeds(Truncate, dir, '--to-offset=3', `--backup-dir=${temporaryFolder()}`, '--yes')
+  const [dir, copy] = [await partition(), join(temporaryDir(), 't-0')]
+  await succeeds(Truncate, dir, '--to-offset=3', `--backup-dir=${temporaryDir()}`, '--yes')
   expect(pointersIn(dir)).toHaveLength(1)
   expect(await succeeds(Verify, dir, '--json')).not.toContain('kafkats-backup')
   expect(await runCommand(Copy, [dir, copy])).toMatchObject({ exitStatus: 0, stderr: '' })
@@ -93,7 +93,7 @@ it('a pointer is no finding of verify, and a copy does not get it', async () => 
 })
 
 it('a backup that fails leaves no pointer', async () => {
-  const [dir, disk] = [await partition(), temporaryFolder()]
+  const [dir, disk] = [await partition(), temporaryDir()]
   writeFileSync(join(disk, 't-0'), '')
   const argv = [dir, '--to-offset=3', `--backup-dir=${disk}`, '--yes']
   expect((await runCommand(Truncate, argv)).exitStatus).toBe(1)
@@ -101,7 +101,7 @@ it('a backup that fails leaves no pointer', async () => {
 })
 
 it('a file that names no backup of its time is passed over', async () => {
-  const [dir, other] = [await partition(), join(temporaryFolder(), 'other')]
+  const [dir, other] = [await partition(), join(temporaryDir(), 'other')]
   mkdirSync(other)
   cpSync(join(dir, logFileName(1n)), join(other, logFileName(1n)))
   for (const text of [`${other}\n`, '', '\0\0', basename(BACKUP)]) {

@@ -7,7 +7,7 @@ import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
 import Retain from '../../../src/commands/retain.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -15,13 +15,13 @@ const LIMIT = ['--config=retention.bytes=0', '--no-backup']
 
 /** The fixture as a broker with ZooKeeper would have it, with a record in each of some more partitions. */
 async function withoutMetadata(...partitions: string[]): Promise<string> {
-  const root = copyFixture('broker-4.1.0')
+  const logDir = copyFixture('broker-4.1.0')
   for (const name of ['__cluster_metadata-0', 'bootstrap.checkpoint'])
-    rmSync(join(root, name), { recursive: true })
-  writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=1\n')
+    rmSync(join(logDir, name), { recursive: true })
+  writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=1\n')
   for (const name of partitions)
-    await runCommand(Append, [join(root, name), '-K:'], { stdin: 'a:1\n' })
-  return root
+    await runCommand(Append, [join(logDir, name), '-K:'], { stdin: 'a:1\n' })
+  return logDir
 }
 
 it('retain spares compacted topics, unless cleanup.policy=delete is given', async () => {
@@ -33,23 +33,23 @@ it('retain spares compacted topics, unless cleanup.policy=delete is given', asyn
     'compacted-1',
     '__remote_log_metadata-0',
   ]
-  const root = await withoutMetadata(...added, 'connections-0')
+  const logDir = await withoutMetadata(...added, 'connections-0')
   for (const name of [...added, '__consumer_offsets-0', 'compacted-0']) {
-    const dir = join(root, name)
+    const dir = join(logDir, name)
     const count = await succeeds(Read, dir, '--count')
     expect(await succeeds(Retain, dir, ...LIMIT), name).toContain('is treated as compacted')
     expect(await succeeds(Read, dir, '--count'), name).toBe(count)
     await succeeds(Retain, dir, ...LIMIT, '--config=cleanup.policy=delete')
     expect(await succeeds(Read, dir, '--count'), name).toBe('0\n')
   }
-  expect(await succeeds(Retain, join(root, 'connections-0'), ...LIMIT)).toContain(
+  expect(await succeeds(Retain, join(logDir, 'connections-0'), ...LIMIT)).toContain(
     '1 record was removed',
   )
 })
 
 it('adopt compacts the known topics, and only names one that may be compacted', async () => {
-  const root = await withoutMetadata('_schemas-0', 'connect-offsets-0', 'price-changelog-0')
-  const run = await runCommand(Adopt, [root, '--into', temporaryFolder(), '--json'])
+  const logDir = await withoutMetadata('_schemas-0', 'connect-offsets-0', 'price-changelog-0')
+  const run = await runCommand(Adopt, [logDir, '--into', temporaryDir(), '--json'])
   const { topics } = JSON.parse(run.stdout) as {
     topics: { topic: string; config: Record<string, string> }[]
   }
@@ -75,9 +75,9 @@ it('erase names exactly the keys whose older value comes back', async () => {
 })
 
 it("retain believes the intact lines of a damaged cleaner's checkpoint", async () => {
-  const root = await withoutMetadata()
-  appendFileSync(join(root, 'cleaner-offset-checkpoint'), 'junk\n')
-  expect(await succeeds(Retain, join(root, 'compacted-0'), ...LIMIT)).toContain(
+  const logDir = await withoutMetadata()
+  appendFileSync(join(logDir, 'cleaner-offset-checkpoint'), 'junk\n')
+  expect(await succeeds(Retain, join(logDir, 'compacted-0'), ...LIMIT)).toContain(
     'is treated as compacted',
   )
 })

@@ -6,7 +6,7 @@ import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { groups, recover } from '../../../src/operations/index.ts'
 import type { RepairResult } from '../../../src/operations/repair/result.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import {
   alter,
   flip,
@@ -36,16 +36,16 @@ const committedIn = (dir: string) =>
 
 /** A log directory in which a power loss has torn the last batch of a partition. */
 function torn(name: string) {
-  const root = copyFixture('broker-4.1.0')
-  const dir = join(root, name)
+  const logDir = copyFixture('broker-4.1.0')
+  const dir = join(logDir, name)
   const { path } = nth(storedBatches(dir), -1)
   truncateSync(path, statSync(path).size - 20)
-  rmSync(join(root, '.kafka_cleanshutdown'))
-  return { root, dir }
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
+  return { root: logDir, dir }
 }
 
 /** Removes what only a clean stop would have left of the log's end. */
-function forgetEnd(root: string, dir: string): void {
+function forgetEnd(logDir: string, dir: string): void {
   rmSync(
     join(
       dir,
@@ -56,7 +56,7 @@ function forgetEnd(root: string, dir: string): void {
     ),
   )
   for (const name of ['recovery-point', 'replication'])
-    rmSync(join(root, `${name}-offset-checkpoint`))
+    rmSync(join(logDir, `${name}-offset-checkpoint`))
 }
 
 describe.each([
@@ -68,12 +68,12 @@ describe.each([
   beforeEach(() => skipUnlessTaken(2))
 
   it('names a group beyond the end of a torn log, and the command moves it', async () => {
-    const { root, dir } = torn('orders-none-0')
+    const { root: logDir, dir } = torn('orders-none-0')
     const text = await succeeds(line.replace('DIR', shellQuoted(dir)))
     expect(text).toContain('the group billing-kip848 is at offset 2000')
     await followHints(text)
     const { offsets = [] } =
-      (await groups(root)).find((it) => it.groupId === 'billing-kip848') ?? {}
+      (await groups(logDir)).find((it) => it.groupId === 'billing-kip848') ?? {}
     expect(offsets.find(({ topic }) => topic === 'orders-none')?.offset).toBe(1975n)
   })
 
@@ -88,30 +88,30 @@ describe.each([
   })
 })
 
-it.each<[string, (root: string, dir: string) => void]>([
+it.each<[string, (logDir: string, dir: string) => void]>([
   ['a snapshot', () => undefined],
   ['the coordinator', forgetEnd],
   [
     'the coordinator, if not a byte of the marker is left',
-    (root, dir) => {
+    (logDir, dir) => {
       const last = nth(logsOf(dir), -1)
       truncateSync(last, statSync(last).size - 58)
-      forgetEnd(root, dir)
+      forgetEnd(logDir, dir)
     },
   ],
 ])('commits again what was committed according to %s', async (_, change) => {
   const before = await committedIn(copyFixture('broker-4.1.0/payments-0'))
-  const { root, dir } = torn('payments-0')
-  change(root, dir)
+  const { root: logDir, dir } = torn('payments-0')
+  change(logDir, dir)
   await followHints(await succeeds(`recover ${shellQuoted(dir)} --accept-loss`))
   expect(await committedIn(dir)).toBe(before)
   expect(await succeeds(`recover ${shellQuoted(dir)}`)).not.toContain('transaction')
 })
 
 it('advises no marker if nothing tells whether the transaction had ended', async () => {
-  const { root, dir } = torn('payments-0')
-  forgetEnd(root, dir)
-  const alone = join(temporaryFolder(), 'payments-0')
+  const { root: logDir, dir } = torn('payments-0')
+  forgetEnd(logDir, dir)
+  const alone = join(temporaryDir(), 'payments-0')
   cpSync(dir, alone, { recursive: true })
   const text = await succeeds(`recover ${shellQuoted(alone)}`)
   expect(text).toContain('--abort-hanging')
@@ -130,12 +130,12 @@ it('aborts the transactions of which a truncation leaves only a part', async () 
 })
 
 it('names a group beyond a partition that is rebuilt from an older copy', async () => {
-  const [root, older] = [copyFixture('broker-4.1.0'), copyFixture('broker-4.1.0')]
+  const [logDir, older] = [copyFixture('broker-4.1.0'), copyFixture('broker-4.1.0')]
   await succeeds(
     `truncate ${shellQuoted(join(older, 'orders-none-0'))} --to-offset 450 --no-backup`,
   )
-  rmSync(join(root, 'orders-none-0'), { recursive: true })
-  const result = await recover(join(root, 'orders-none-0'), { from: older, acceptLoss: true })
+  rmSync(join(logDir, 'orders-none-0'), { recursive: true })
+  const result = await recover(join(logDir, 'orders-none-0'), { from: older, acceptLoss: true })
   expect((result as RepairResult).findings.map(({ message }) => message).join()).toContain(
     'billing-kip848 is at offset 2000, beyond the new log end 450',
   )
@@ -150,7 +150,7 @@ it('names a group beyond the end that undoing a repair brings back', async () =>
 })
 
 describe('a truncation that removes a damaged marker', () => {
-  const model = writeReplica(join(temporaryFolder(), 'events-0'), {
+  const model = writeReplica(join(temporaryDir(), 'events-0'), {
     segmentBytes: 2000,
     batches: 40,
   })

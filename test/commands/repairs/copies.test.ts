@@ -16,10 +16,10 @@ import {
   storageIoError,
 } from '../../../src/storage/index.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
-import { OWN_LISTS } from '../../../src/storage/opening/unfinished.ts'
+import { OWN_JOURNALS } from '../../../src/storage/opening/unfinished.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { skipUnlessTaken } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -56,35 +56,35 @@ describe.each([
   ])('leaves nothing after %s, and can be repeated', async (cause, disturb, exitStatus) => {
     skipUnlessTaken(2)
     for (const name of ['new', '.']) {
-      const folder = temporaryFolder()
-      const argv = [...SOURCES, ...flag, join(folder, name)]
+      const dir = temporaryDir()
+      const argv = [...SOURCES, ...flag, join(dir, name)]
       const stop = duringCopy(disturb)
       const run = await runCommand(command, argv)
       stop()
       expect(run).toMatchObject({ exitStatus })
       expect(run.stdout).toMatch(/^(nothing appended\n)?$/)
       expect(run.stderr).toContain(cause)
-      expect(readdirSync(folder)).toEqual([])
+      expect(readdirSync(dir)).toEqual([])
       await succeeds(command, ...argv)
     }
   })
 
   it('that was killed has no partition yet, and is replaced', async () => {
-    const [folder, killed] = [temporaryFolder(), temporaryFolder()]
+    const [dir, killed] = [temporaryDir(), temporaryDir()]
     const filter = (path: string) => !path.endsWith('.lock')
-    const stop = duringCopy(() => cpSync(folder, killed, { recursive: true, filter }))
-    await succeeds(command, ...SOURCES, ...flag, folder)
+    const stop = duringCopy(() => cpSync(dir, killed, { recursive: true, filter }))
+    await succeeds(command, ...SOURCES, ...flag, dir)
     stop()
     expect(readdirSync(killed).filter((name) => name !== 'kafkats-unfinished')).toEqual([])
     expect((await runCommand(Verify, [killed])).output).toContain('only an unfinished copy')
     await succeeds(command, ...SOURCES, ...flag, killed)
-    expect(readdirSync(killed)).toEqual(readdirSync(folder))
+    expect(readdirSync(killed)).toEqual(readdirSync(dir))
   })
 })
 
 describe('beside another copy', () => {
   const NAMES = ['keyed-0', 'keyed-1', 'keyed-2']
-  const placesIn = (folder: string, names = NAMES) => names.map((name) => join(folder, name))
+  const placesIn = (dir: string, names = NAMES) => names.map((name) => join(dir, name))
   /** Begins a copy as another command would, and gives each partition a segment. */
   function begun(dirs: readonly string[]): NewPartitions {
     const other = new NewPartitions(diskFileSystem, dirs, { locksAll: dirs.length > 1 })
@@ -99,31 +99,31 @@ describe('beside another copy', () => {
     ['a topic of that name', Copy, [...SOURCES, '--topic=keyed']],
     ['redacted partitions', Redact, [...SOURCES, '--output']],
   ] as const)('a copy of %s is refused and removes nothing', async (_, command, argv) => {
-    const folder = temporaryFolder()
-    const other = begun(placesIn(folder))
-    const run = await runCommand(command, [...argv, folder])
+    const directory = temporaryDir()
+    const other = begun(placesIn(directory))
+    const run = await runCommand(command, [...argv, directory])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('writing')
     other.finish()
-    for (const dir of placesIn(folder)) expect(readdirSync(dir)).toEqual([logFileName(0n)])
+    for (const dir of placesIn(directory)) expect(readdirSync(dir)).toEqual([logFileName(0n)])
   })
 
   it('a copy holds its lock between its partitions, and takes none for each', async () => {
-    const folder = temporaryFolder()
+    const dir = temporaryDir()
     const acquire = vi.spyOn(PartitionLock, 'acquire')
     atEndOfTest(() => acquire.mockRestore())
-    duringCopy(() => expect(() => begun(placesIn(folder, ['keyed-0']))).toThrow('is writing'))
-    await succeeds(Copy, ...SOURCES, folder)
+    duringCopy(() => expect(() => begun(placesIn(dir, ['keyed-0']))).toThrow('is writing'))
+    await succeeds(Copy, ...SOURCES, dir)
     expect(acquire).toHaveBeenCalledOnce()
-    expect(readdirSync(folder)).toEqual(NAMES)
+    expect(readdirSync(dir)).toEqual(NAMES)
   })
 
   it('a copy keeps what the other has finished before it got the lock', () => {
-    const dirs = placesIn(temporaryFolder())
+    const dirs = placesIn(temporaryDir())
     const other = begun(dirs)
     other.place()
     // The list of the other copy counts as unfinished only outside the thread that wrote it.
-    OWN_LISTS.clear()
+    OWN_JOURNALS.clear()
     const late = new NewPartitions(diskFileSystem, dirs, { locksAll: true })
     other.finish()
     other.close()
@@ -133,42 +133,42 @@ describe('beside another copy', () => {
   })
 
   it('copies of single partitions share a directory', async () => {
-    const folder = temporaryFolder()
-    const other = begun(placesIn(folder, ['keyed-0']))
+    const dir = temporaryDir()
+    const other = begun(placesIn(dir, ['keyed-0']))
     const acquire = vi.spyOn(PartitionLock, 'acquire')
     atEndOfTest(() => acquire.mockRestore())
-    await succeeds(Copy, ...SOURCES.slice(1, 2), folder)
+    await succeeds(Copy, ...SOURCES.slice(1, 2), dir)
     expect(acquire.mock.calls.map(([, dir]) => basename(dir))).toEqual(['keyed-1'])
     other.finish()
     other.close()
-    expect(readdirSync(folder)).toEqual(['keyed-0', 'keyed-1'])
+    expect(readdirSync(dir)).toEqual(['keyed-0', 'keyed-1'])
   })
 })
 
 it('a copy begins at the log start offset, inside a batch too', async () => {
   const [source, copy] = [
     join(FIXTURES, 'broker-4.1.0/trimmed-0'),
-    join(temporaryFolder(), 'trimmed-0'),
+    join(temporaryDir(), 'trimmed-0'),
   ]
   mkdirSync(copy)
   expect(await succeeds(Copy, source, copy)).toContain('offsets 137 to 399')
   await succeeds(Diff, source, copy)
   expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
   await succeeds(Verify, copy, '--deep', '--fail-on=warning')
-  expect(await succeeds(Recover, source, '--salvage', temporaryFolder())).toContain(
+  expect(await succeeds(Recover, source, '--salvage', temporaryDir())).toContain(
     'offsets 137 to 399',
   )
 })
 
 it('adopt renews the offsets that would expire', async () => {
-  const root = copyFixture('broker-4.1.0')
+  const logDir = copyFixture('broker-4.1.0')
   for (const [group, now] of [
     ['ancient', '2001-01-01'],
     ['active', '2999-01-01'],
   ] as const) {
     await succeeds(
       Groups,
-      root,
+      logDir,
       '--group',
       group,
       '--reset-offsets',
@@ -179,9 +179,9 @@ it('adopt renews the offsets that would expire', async () => {
       now,
     )
   }
-  const into = temporaryFolder()
-  await succeeds(Adopt, root, '--into', into)
-  expect(await succeeds(Groups, root, '--json')).toContain('"expired"')
+  const into = temporaryDir()
+  await succeeds(Adopt, logDir, '--into', into)
+  expect(await succeeds(Groups, logDir, '--json')).toContain('"expired"')
   expect(await succeeds(Groups, into, '--json')).not.toContain('"expired"')
 })
 
@@ -190,7 +190,7 @@ it.each(['v0-gzip', 'v1-gzip', 'v1-none'])(
   async (topic) => {
     const source = copyFixture(`legacy/${topic}-0`)
     writeFileSync(join(source, '../log-start-offset-checkpoint'), `0\n1\n${topic} 0 3\n`)
-    const copy = join(temporaryFolder(), 't-0')
+    const copy = join(temporaryDir(), 't-0')
     await succeeds(Copy, source, copy)
     expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
     await succeeds(Verify, copy, '--deep', '--fail-on=warning')

@@ -19,8 +19,8 @@ import {
   storageIoError,
 } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 import { needLinux } from '../../support/linux.ts'
@@ -51,7 +51,7 @@ class RefusingDisk extends ForwardingFileSystem {
 function retain(dir: string, bytes: number, fs = diskFileSystem, backup = false) {
   const config = { 'retention.bytes': String(bytes) }
   const options = { fs, config, now: 0n, dryRun: false, backup, brokerIsStopped: true }
-  return retainPartition({ dir, shown: 'payments-0' }, options)
+  return retainPartition({ dir, displayPath: 'payments-0' }, options)
 }
 
 describe('retain on a full disk', () => {
@@ -70,8 +70,8 @@ describe('retain on a full disk', () => {
         if (state === 'crashed') rmSync(join(dir, '../.kafka_cleanshutdown'))
         return {
           result: retain(dir, bytes, fs),
-          files: folderBytes(dir),
-          root: folderBytes(dirname(dir)),
+          files: dirBytes(dir),
+          root: dirBytes(dirname(dir)),
         }
       })
       expect(full?.result.segmentsRemoved).toBeGreaterThan(20)
@@ -87,11 +87,11 @@ describe('retain on a full disk', () => {
 })
 
 it('an append on a full disk leaves the log directory shut down cleanly', () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderBytes(root)
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirBytes(logDir)
   const options = { fs: new RefusingDisk(diskFileSystem), keepCutsFor: 'append' }
-  expect(() => PartitionWriter.open(join(root, 'keyed-0'), options)).toThrow('the disk is full')
-  expect(folderBytes(root)).toEqual(before)
+  expect(() => PartitionWriter.open(join(logDir, 'keyed-0'), options)).toThrow('the disk is full')
+  expect(dirBytes(logDir)).toEqual(before)
 })
 
 it.each([
@@ -111,10 +111,10 @@ it.each([
   'all that commands write has the permissions of the log directory (owner $uid)',
   async ({ file, directory, uid }) => {
     needLinux()
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const paths = () =>
-      ['.', ...readdirSync(root, { recursive: true, encoding: 'utf8' })].map((name) =>
-        join(root, name),
+      ['.', ...readdirSync(logDir, { recursive: true, encoding: 'utf8' })].map((name) =>
+        join(logDir, name),
       )
     const kinds = () =>
       new Set(
@@ -127,19 +127,19 @@ it.each([
       if (process.getuid?.() === 0) chownSync(path, uid, 1002)
     }
     const before = kinds()
-    const dir = join(root, 'payments-0')
-    const foreign = join(temporaryFolder(), 'foreign-0')
-    for (const each of [foreign, join(root, 'new-0'), dir])
+    const dir = join(logDir, 'payments-0')
+    const foreign = join(temporaryDir(), 'foreign-0')
+    for (const each of [foreign, join(logDir, 'new-0'), dir])
       await runCommand(Append, [each], { stdin: 'a\n' })
     await succeeds(Erase, dir, '--offset=0-300')
     rmSync(join(dir, '00000000000000000000.index'))
     await succeeds(Reindex, dir)
     const text = await succeeds(Truncate, dir, '--to-epoch=0')
     await succeeds(Restore, /removed is in (.*)/.exec(text)?.[1] ?? '')
-    await succeeds(Retain, join(root, 'keyed-0'), '--config=retention.bytes=0')
+    await succeeds(Retain, join(logDir, 'keyed-0'), '--config=retention.bytes=0')
     expect(kinds()).toEqual(before)
     // Its source is in a private directory, so only the broker keeps its rights.
-    await succeeds(Adopt, foreign, '--into', root)
+    await succeeds(Adopt, foreign, '--into', logDir)
     const closed = [...before].map((kind) => kind.replace(/\d /, '0 '))
     expect(kinds()).toEqual(new Set([...before, ...closed]))
   },

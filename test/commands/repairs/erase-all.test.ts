@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -13,7 +13,7 @@ const LINES = [
 ]
 
 async function erase(flags: readonly string[], lines = LINES) {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir, '-K', '|'], { stdin: lines.join('\n') })
   const run = await runCommand(Erase, [dir, ...flags])
   return { ...run, left: await succeeds(Read, dir, '--template=%k') }

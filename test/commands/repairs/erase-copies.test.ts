@@ -20,9 +20,9 @@ import Recover from '../../../src/commands/recover.ts'
 import Retain from '../../../src/commands/retain.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import { logFileName } from '../../../src/storage/index.ts'
-import { partOfRoot } from '../../support/folders/part-of-root.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { partOfLogDir } from '../../support/folders/part-of-root.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -31,7 +31,7 @@ const LOG = logFileName(0n)
 
 /** Each of ann, bob and eve has one batch, at the offsets 0 to 2. */
 async function partition(codec = 'none'): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   for (const [i, name] of ['ann', 'bob', 'eve'].entries()) {
     const value = JSON.stringify({ id: 700 + i, name, note: 'x'.repeat(40) })
     await succeeds(Append, dir, `--key=${name}`, `--value=${value}`, `--compression=${codec}`)
@@ -63,7 +63,7 @@ it.each<[string, string, (dir: string) => Promise<unknown>]>([
   async (_, codec, repair) => {
     const dir = await partition(codec)
     await repair(dir)
-    const before = folderState(dir)
+    const before = dirState(dir)
     for (const filter of EVE) {
       const { exitStatus, stderr } = await forGood(dir, filter)
       expect(stderr).toContain(`1 selected record is still in ${backupIn(dir)}: ${LOG}`)
@@ -72,18 +72,18 @@ it.each<[string, string, (dir: string) => Promise<unknown>]>([
     for (const filter of NOBODY)
       expect(await forGood(dir, filter)).toMatchObject({ exitStatus: 0, stderr: '' })
     expect((await runCommand(Erase, [dir, '--key=eve'])).exitStatus).toBe(0)
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     rmSync(backupIn(dir), { recursive: true })
     expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
   },
 )
 
 it('erases from the log although a backup has the records too, and lists it in JSON', async () => {
-  const root = partOfRoot('payments-0')
-  await succeeds(Erase, join(root, 'payments-0'), '--offset=0-2000')
+  const logDir = partOfLogDir('payments-0')
+  await succeeds(Erase, join(logDir, 'payments-0'), '--offset=0-2000')
   const argv = ['--topic=payments', '--key=customer-38', '--json']
   for (const flags of [['--dry-run'], []]) {
-    const { exitStatus, stdout } = await forGood(root, ...argv, ...flags)
+    const { exitStatus, stdout } = await forGood(logDir, ...argv, ...flags)
     const [{ recordsErased, remainingCopies }] = JSON.parse(stdout) as [
       { recordsErased: number; remainingCopies: { records: number }[] },
     ]
@@ -92,7 +92,9 @@ it('erases from the log although a backup has the records too, and lists it in J
       remainingCopies.reduce((sum, { records }) => sum + records, recordsErased),
     ).toBeGreaterThanOrEqual(46)
   }
-  expect(await succeeds(Read, join(root, 'payments-0'), '--key=customer-38', '--count')).toBe('0\n')
+  expect(await succeeds(Read, join(logDir, 'payments-0'), '--key=customer-38', '--count')).toBe(
+    '0\n',
+  )
 })
 
 it.each(['deleted', 'cleaned'])(
@@ -148,18 +150,21 @@ const UNIQUE_ID = '0123456789abcdef'.repeat(2)
 it.each(['stray', 'delete', 'future'])(
   'fails for a -%s directory of the partition, until that is erased too',
   async (suffix) => {
-    const root = partOfRoot('payments-0')
-    const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-${suffix}`)]
+    const logDir = partOfLogDir('payments-0')
+    const [dir, aside] = [
+      join(logDir, 'payments-0'),
+      join(logDir, `payments-0.${UNIQUE_ID}-${suffix}`),
+    ]
     cpSync(dir, aside, { recursive: true })
-    cpSync(dir, join(root, `payments-0.eu-0.${UNIQUE_ID}-stray`), { recursive: true })
-    const before = folderState(aside)
+    cpSync(dir, join(logDir, `payments-0.eu-0.${UNIQUE_ID}-stray`), { recursive: true })
+    const before = dirState(aside)
     expect((await forGood(dir, '--key=zed')).exitStatus).toBe(0)
     for (const filter of ['--offset=7', '--key=customer-38', '--key=customer-38']) {
       const { exitStatus, stdout, stderr } = await forGood(dir, filter)
       expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`still in ${aside}: `)])
       expect(stdout).not.toContain('not searched')
     }
-    expect(folderState(aside)).toEqual(before)
+    expect(dirState(aside)).toEqual(before)
     expect((await forGood(dir, aside, '--offset=7')).exitStatus).toBe(0)
     expect((await runCommand(Erase, [dir, '--key=zed'])).stdout).toContain(`searched: ${aside}`)
     expect((await forGood(aside, '--key=customer-38')).exitStatus).toBe(0)
@@ -168,8 +173,8 @@ it.each(['stray', 'delete', 'future'])(
 )
 
 it('searches an earlier topic of the same name for a key, but not for an offset', async () => {
-  const root = partOfRoot('payments-0')
-  const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-delete`)]
+  const logDir = partOfLogDir('payments-0')
+  const [dir, aside] = [join(logDir, 'payments-0'), join(logDir, `payments-0.${UNIQUE_ID}-delete`)]
   cpSync(dir, aside, { recursive: true })
   writeFileSync(join(aside, 'partition.metadata'), 'version: 0\ntopic_id: DntIhl4yQ1e6iqjoYQMLwQ')
   expect((await forGood(dir, '--offset=7')).exitStatus).toBe(0)
@@ -177,13 +182,18 @@ it('searches an earlier topic of the same name for a key, but not for an offset'
 })
 
 it('searches the future replica in another log directory of the node', async () => {
-  const [root, other] = [partOfRoot('payments-0'), temporaryFolder()]
-  const meta = readFileSync(join(root, 'meta.properties'), 'utf8')
+  const [logDir, other] = [partOfLogDir('payments-0'), temporaryDir()]
+  const meta = readFileSync(join(logDir, 'meta.properties'), 'utf8')
   const otherMeta = meta.replace(/directory\.id=.*/, 'directory.id=DntIhl4yQ1e6iqjoYQMLwQ')
   writeFileSync(join(other, 'meta.properties'), otherMeta)
   const future = join(other, `payments-0.${UNIQUE_ID}-future`)
-  cpSync(join(root, 'payments-0'), future, { recursive: true })
-  const { exitStatus, stderr } = await forGood(root, other, '--topic=payments', '--key=customer-38')
+  cpSync(join(logDir, 'payments-0'), future, { recursive: true })
+  const { exitStatus, stderr } = await forGood(
+    logDir,
+    other,
+    '--topic=payments',
+    '--key=customer-38',
+  )
   expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`still in ${future}: `)])
 })
 
@@ -221,8 +231,8 @@ it('passes a tail that is too short for a record', async () => {
 })
 
 it('searches a backup with the decoder, and does not pass it without one', async () => {
-  const dir = join(temporaryFolder(), 't-0')
-  const schema = join(temporaryFolder(), 'person.avsc')
+  const dir = join(temporaryDir(), 't-0')
+  const schema = join(temporaryDir(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
   await runCommand(Append, [dir], { stdin: '\0\0\0\0\x01\x06ada\n' })
   await succeeds(Erase, dir, '--offset=0')

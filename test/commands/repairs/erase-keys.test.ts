@@ -4,8 +4,8 @@ import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -19,14 +19,14 @@ const [AVRO, PROTOBUF] = Object.entries({
   'key.avsc': '{"type":"record","name":"Key","fields":[{"name":"id","type":"int"}]}',
   'key.proto': 'syntax = "proto3"; message Key { int32 id = 1; }',
 }).map(([name, schema]) => {
-  const path = join(temporaryFolder(), name)
+  const path = join(temporaryDir(), name)
   writeFileSync(path, schema)
   return `--key-schema=${path}`
 })
 
 /** A log with a record for each key, which is given in hex. */
 async function logOf(keys: readonly string[], ...flags: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 'users-0')
+  const dir = join(temporaryDir(), 'users-0')
   const stdin = keys.map((key) => `${key}:31\n`).join('')
   await runCommand(Append, [dir, '-K:', '--encoding=hex', ...flags], { stdin })
   return dir
@@ -65,7 +65,7 @@ it.each([
   'is led to a key in %s, and succeeds a second time',
   async (_, keys, decoder, schema, typed, whole) => {
     const dir = await logOf(keys)
-    const before = folderState(dir)
+    const before = dirState(dir)
     for (const flag of [`--key=${typed}`, `--key=${whole}`]) {
       expect(await erase(dir, flag)).toEqual([
         2,
@@ -77,7 +77,7 @@ it.each([
       const refusal = [2, expect.stringContaining(`try --key '${whole}'`)]
       expect(await erase(dir, ...decoding, `--key=${typed}`)).toEqual(refusal)
     }
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     for (const text of ['1 record was erased', 'No record'])
       expect(await erase(dir, ...decoding, `--key=${whole}`)).toEqual([
         0,
@@ -125,7 +125,7 @@ it.each([
 })
 
 const UUID = '550e8400-e29b-41d4-a716-446655440000'
-const STRING = join(temporaryFolder(), 'string.avsc')
+const STRING = join(temporaryDir(), 'string.avsc')
 writeFileSync(STRING, '"string"')
 
 it.each([

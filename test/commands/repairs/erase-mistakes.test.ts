@@ -3,8 +3,8 @@ import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -14,10 +14,10 @@ const PARTITIONS = [
 ]
 
 async function topic(): Promise<string[]> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const [index, lines] of PARTITIONS.entries())
-    await runCommand(Append, [join(root, `t-${index}`), '-K', '|'], { stdin: lines.join('\n') })
-  return PARTITIONS.map((_, index) => join(root, `t-${index}`))
+    await runCommand(Append, [join(logDir, `t-${index}`), '-K', '|'], { stdin: lines.join('\n') })
+  return PARTITIONS.map((_, index) => join(logDir, `t-${index}`))
 }
 
 const keysOf = (dirs: string[]): Promise<string> => succeeds(Read, ...dirs, '--template=%k')
@@ -60,13 +60,13 @@ it.each([
   ['gone != true', '?gone != true', ''],
 ])('refuses %s, and takes %s with the marks that its hint names', async (mistake, meant, left) => {
   const dirs = await topic()
-  const before = dirs.map((dir) => folderState(dir))
+  const before = dirs.map((dir) => dirState(dir))
   for (const flag of ['--yes', '--dry-run']) {
     const run = await runCommand(Erase, [...dirs, '--where', mistake, flag])
     expect(run.exitStatus).toBe(2)
     expect(meant).toContain(/write (\?.*)/.exec(run.stderr)?.[1])
   }
-  expect(dirs.map((dir) => folderState(dir))).toEqual(before)
+  expect(dirs.map((dir) => dirState(dir))).toEqual(before)
   await succeeds(Erase, ...dirs, '--where', meant)
   expect(await keysOf(dirs)).toBe(left)
 })
@@ -108,14 +108,14 @@ it.each([
 })
 
 it('lets a record that the other filters leave out prove a kind', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir, '-K|'], { stdin: 'a|{"n":"none"}\nb|{"n":5}' })
   await succeeds(Erase, dir, '--where=n != 5', '--key=a')
   expect(await keysOf([dir])).toBe('b')
 })
 
 it('repeats an erasure that has removed each record with its word', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir], { stdin: '{"status":"open","paid":0}\n{"status":"paid"}' })
   await succeeds(Erase, dir, '--where=status >= paid')
   expect(await succeeds(Erase, dir, '--where=status >= paid')).toContain('No record')
@@ -124,12 +124,12 @@ it('repeats an erasure that has removed each record with its word', async () => 
 it.each(['Paid? != yes', 'shipped < order date'])(
   'refuses %s on the columns of a spreadsheet',
   async (mistake) => {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     await runCommand(Append, [dir], {
       stdin: '{"Paid?":"yes","shipped":"2026-01-03","order date":"2026-01-02"}',
     })
-    const before = folderState(dir)
+    const before = dirState(dir)
     expect((await runCommand(Erase, [dir, '--where', mistake])).exitStatus).toBe(2)
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
   },
 )

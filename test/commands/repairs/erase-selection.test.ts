@@ -5,13 +5,13 @@ import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
 async function partitionOf(stdin: string): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await runCommand(Append, [dir, '-K', '|'], { stdin })
   return dir
 }
@@ -19,8 +19,8 @@ async function partitionOf(stdin: string): Promise<string> {
 const KEYS = ['--key=user-7', '--key=user-1', '--key=user-2']
 
 it.each([
-  ['a topic', (root: string) => [root, '--topic=keyed']],
-  ['several partitions', (root: string) => [0, 1, 2, 3].map((n) => join(root, `keyed-${n}`))],
+  ['a topic', (logDir: string) => [logDir, '--topic=keyed']],
+  ['several partitions', (logDir: string) => [0, 1, 2, 3].map((n) => join(logDir, `keyed-${n}`))],
 ])('erases several keys from %s, after one question', async (_, pathsIn) => {
   const paths = pathsIn(copyFixture('broker-4.1.0'))
   const count = async (...flags: string[]) =>
@@ -36,12 +36,14 @@ it.each([
 })
 
 it('changes no partition if another one cannot be searched', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const file = join(root, 'keyed-2/00000000000000000000.log')
+  const logDir = copyFixture('broker-4.1.0')
+  const file = join(logDir, 'keyed-2/00000000000000000000.log')
   writeFileSync(file, readFileSync(file).fill(0xff, 80, 84))
-  const before = folderState(root)
-  expect(await runCommand(Erase, [root, '--topic=keyed', ...KEYS])).toMatchObject({ exitStatus: 3 })
-  expect(folderState(root)).toEqual(before)
+  const before = dirState(logDir)
+  expect(await runCommand(Erase, [logDir, '--topic=keyed', ...KEYS])).toMatchObject({
+    exitStatus: 3,
+  })
+  expect(dirState(logDir)).toEqual(before)
 })
 
 it('searches a log whose torn end recovery removes', async () => {
@@ -53,7 +55,7 @@ it('searches a log whose torn end recovery removes', async () => {
 
 it('refuses a condition if no value is JSON, and finds the records with a decoder', async () => {
   const dir = await partitionOf('a|\x06ada\nb|\x06bob\n')
-  const schema = join(temporaryFolder(), 'person.avsc')
+  const schema = join(temporaryDir(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
   const { exitStatus, stderr } = await runCommand(Erase, [dir, '--where=name = ada'])
   expect([exitStatus, stderr]).toEqual([
@@ -68,7 +70,7 @@ it('refuses a condition if no value is JSON, and finds the records with a decode
 
 it('refuses a condition if some values name a schema, until they are decoded', async () => {
   const dir = await partitionOf('a|{"name":"ada"}\nb|\0\0\0\0\x01\x06ada\nc|{"name":"eve"}\n')
-  const schema = join(temporaryFolder(), 'person.avsc')
+  const schema = join(temporaryDir(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
   const { exitStatus, stderr } = await runCommand(Erase, [dir, '--where=name = ada'])
   expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('offset 1 of t-0')])

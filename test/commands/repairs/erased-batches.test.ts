@@ -10,8 +10,8 @@ import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { batchesOf } from '../../support/folders/log-difference.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -19,7 +19,7 @@ const START = 1_767_225_600_000
 
 /** Twelve batches of one record, a second apart, in segments of four. */
 async function partition(...flags: string[]): Promise<string> {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const stdin = Array.from(
     { length: 12 },
     (_, i) => `{"value":"v","timestamp":${START + i * 1000}}\n`,
@@ -61,7 +61,7 @@ it.each([
   'erasing $offsets leaves the segments $segments, and none of its times',
   async ({ offsets, next, ...layout }) => {
     const dir = await partition()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const text = await succeeds(Erase, dir, '--offset', offsets)
     expect(layoutOf(dir)).toEqual(layout)
     expect(text.includes('a consumer that uses kafka-go')).toBe(layout.empty.length > 0)
@@ -77,7 +77,7 @@ it.each([
     expect(files.filter((name) => readFileSync(join(dir, name)).includes(time))).toEqual([])
     await succeeds(Verify, dir, '--deep', '--fail-on=warning')
     await succeeds(Restore, /removed is in (.*)/.exec(text)?.[1] ?? '')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   },
 )
 
@@ -128,7 +128,7 @@ it('drops an empty batch that is no longer needed, and leaves no gap in its plac
 })
 
 it('counts the records of a truncation beside an empty batch that has no timestamp', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   await succeeds(Append, dir, '--value=a')
   await succeeds(Erase, dir, '--offset=0', '--yes', '--no-backup')
   await succeeds(Append, dir, '--value=b', '--value=c')

@@ -9,17 +9,17 @@ import { runCommand } from '../../support/run-command.ts'
 
 const FIRST = 't-gzip-0/00000000000000000000'
 
-function without(root: string, pattern: RegExp): string {
-  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' }))
-    if (pattern.test(name)) rmSync(join(root, name))
-  return root
+function without(logDir: string, pattern: RegExp): string {
+  for (const name of readdirSync(logDir, { recursive: true, encoding: 'utf8' }))
+    if (pattern.test(name)) rmSync(join(logDir, name))
+  return logDir
 }
 
 const old = (): string => copyFixture('releases/0.10.2.2')
 
-function changed(root: string, file: string, size: number): string {
-  truncateSync(join(root, file), size)
-  return root
+function changed(logDir: string, file: string, size: number): string {
+  truncateSync(join(logDir, file), size)
+  return logDir
 }
 
 describe.each([Recover, Reindex])('a dry run of $name', (command) => {
@@ -39,8 +39,8 @@ describe.each([Recover, Reindex])('a dry run of $name', (command) => {
       'Kafka 1.1 without snapshots and leader epochs',
       () => without(copyFixture('releases/1.1.1'), /\.snapshot$|epoch-checkpoint$/),
     ],
-  ])('exits with %i for %s', async (status, _, root) => {
-    const { exitStatus, output } = await runCommand(command, [root(), '--dry-run'])
+  ])('exits with %i for %s', async (status, _, logDir) => {
+    const { exitStatus, output } = await runCommand(command, [logDir(), '--dry-run'])
     expect(exitStatus, output).toBe(status)
   })
 })

@@ -6,12 +6,12 @@ import Recover from '../../../src/commands/recover.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { logFileName, offsetIndexFileName, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 function broker() {
-  const root = copyFixture(join(FIXTURES, 'broker-4.1.0'))
-  return { root, dir: join(root, 'orders-none-0') }
+  const logDir = copyFixture(join(FIXTURES, 'broker-4.1.0'))
+  return { root: logDir, dir: join(logDir, 'orders-none-0') }
 }
 
 const shorten = (path: string, bytes: number) => truncateSync(path, statSync(path).size - bytes)
@@ -22,9 +22,9 @@ describe('a closed segment that was cut short', () => {
     ['inside the header of its first batch', (path: string) => truncateSync(path, 9)],
     ['to zeros', (path: string) => writeFileSync(path, readFileSync(path).fill(0, 20_000))],
   ])('%s gives 3 in each run of recover, as in verify', async (_, harm) => {
-    const { root, dir } = broker()
+    const { root: logDir, dir } = broker()
     harm(join(dir, logFileName(450n)))
-    for (const args of [[root, '--dry-run'], [root], [root], [dir]]) {
+    for (const args of [[logDir, '--dry-run'], [logDir], [logDir], [dir]]) {
       const { stdout, exitStatus } = await runCommand(Recover, args)
       expect(stdout).toContain(`${logFileName(450n)}: damage remains`)
       expect(stdout).not.toContain('This is not damage')
@@ -52,7 +52,7 @@ describe('damage that no checksum covers', () => {
   const [OFFSET_END, MAGIC] = [7, 16]
 
   async function damaged(batch: number, at: number, byte: number) {
-    const dir = join(temporaryFolder(), 't-0')
+    const dir = join(temporaryDir(), 't-0')
     for (const value of ['one', 'two', 'six']) await runCommand(Append, [dir, '--value', value])
     const path = join(dir, logFileName(0n))
     const bytes = readFileSync(path)
@@ -92,24 +92,24 @@ describe('damage that no checksum covers', () => {
 })
 
 test('a log is called healthy only if all its checksums were read', async () => {
-  const { root } = broker()
-  const trusted = await runCommand(Recover, [root])
+  const { root: logDir } = broker()
+  const trusted = await runCommand(Recover, [logDir])
   expect(trusted.stdout).toMatch(/^17 partitions: \d+ recovered, \d+ healthy\n/)
-  const checked = await runCommand(Recover, [root, '--recovery-point', '0'])
+  const checked = await runCommand(Recover, [logDir, '--recovery-point', '0'])
   expect(checked.stdout).toMatch(/^17 partitions: 17 healthy\n/)
 })
 
 describe('the high watermark that a power cut has left beyond the log end', () => {
   function afterPowerCut() {
-    const { root, dir } = broker()
-    rmSync(join(root, '.kafka_cleanshutdown'))
+    const { root: logDir, dir } = broker()
+    rmSync(join(logDir, '.kafka_cleanshutdown'))
     rmSync(join(dir, snapshotFileName(2000n)))
     shorten(join(dir, logFileName(1800n)), 100)
-    const points = join(root, 'recovery-point-offset-checkpoint')
+    const points = join(logDir, 'recovery-point-offset-checkpoint')
     writeFileSync(points, readFileSync(points, 'utf8').replace('none 0 2000', 'none 0 1800'))
     const highWatermark = () =>
       /orders-none 0 (\d+)/.exec(
-        readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8'),
+        readFileSync(join(logDir, 'replication-offset-checkpoint'), 'utf8'),
       )?.[1]
     return { dir, highWatermark }
   }

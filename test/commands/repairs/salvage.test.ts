@@ -9,9 +9,9 @@ import Verify from '../../../src/commands/verify.ts'
 import type { SalvageResult } from '../../../src/operations/repair/salvage.ts'
 import { Log, logFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
-import { rootWith, runLine } from '../../support/readers.ts'
+import { logDirWith, runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -35,12 +35,12 @@ function damage(dir: string, offset: bigint, change = FLIPPED_CRC): void {
 
 /** The offsets 0 to 1999 in batches of 25, and in segments from 0, 450 and 900 on. */
 function orders(start = 0): string {
-  const root = rootWith(join(temporaryFolder(), 'data'), ['orders-none-0'])
-  writeFileSync(join(root, 'log-start-offset-checkpoint'), `0\n1\norders-none 0 ${start}\n`)
-  return join(root, 'orders-none-0')
+  const logDir = logDirWith(join(temporaryDir(), 'data'), ['orders-none-0'])
+  writeFileSync(join(logDir, 'log-start-offset-checkpoint'), `0\n1\norders-none 0 ${start}\n`)
+  return join(logDir, 'orders-none-0')
 }
 
-const newPartition = (): string => join(temporaryFolder(), 'orders-none-0')
+const newPartition = (): string => join(temporaryDir(), 'orders-none-0')
 const records = (dir: string): Promise<string> => succeeds(Read, dir, '--template=%o %k %s\n')
 
 it.each<[number, bigint, SalvageResult['missingOffsets']]>([
@@ -93,15 +93,15 @@ it.each<[string, Damage]>([
 
 it('names the commands that put the copies in place', async () => {
   needLinux()
-  const root = copyFixture('broker-4.1.0')
-  const dirs = ['orders-none-0', 'trimmed-0'].map((name) => join(root, name))
+  const logDir = copyFixture('broker-4.1.0')
+  const dirs = ['orders-none-0', 'trimmed-0'].map((name) => join(logDir, name))
   for (const dir of dirs) damage(dir, 320n)
   // The broker's user must be able to write a copy that root has made.
-  if (process.getuid?.() === 0) chownSync(join(root, 'trimmed-0'), 1001, 1002)
+  if (process.getuid?.() === 0) chownSync(join(logDir, 'trimmed-0'), 1001, 1002)
   const owners = (): number[][] =>
     dirs.map((dir) => statSync(dir)).map(({ uid, gid }) => [uid, gid])
   const before = owners()
-  const output = await succeeds(Recover, ...dirs, '--salvage', join(temporaryFolder(), 'it is'))
+  const output = await succeeds(Recover, ...dirs, '--salvage', join(temporaryDir(), 'it is'))
   const [, commands = '', ...repeated] = output.split(/^To use .*\n/m)
   expect(repeated).toEqual([])
   for (const line of commands.trim().split(/\n +/)) {
@@ -110,5 +110,5 @@ it('names the commands that put the copies in place', async () => {
   }
   expect(owners()).toEqual(before)
   await succeeds(Verify, ...dirs)
-  expect(await succeeds(Read, join(root, 'trimmed-0'), '-n', '1', '--template=%o')).toBe('137')
+  expect(await succeeds(Read, join(logDir, 'trimmed-0'), '-n', '1', '--template=%o')).toBe('137')
 })

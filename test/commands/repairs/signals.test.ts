@@ -10,8 +10,8 @@ import { startBroker } from '../../../src/server/index.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { BIN } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -21,8 +21,8 @@ it.each(['SIGINT', 'SIGTERM'] as const)(
   'append closes its log at %s, and commits nothing',
   async (signal) => {
     needLinux()
-    const root = copyFixture('broker-4.1.0')
-    const dir = join(root, 'keyed-0')
+    const logDir = copyFixture('broker-4.1.0')
+    const dir = join(logDir, 'keyed-0')
     const argv = ['append', dir, '--transactional', '--producer-id=77', '--commit']
     const child = spawn(process.execPath, [BIN, ...argv])
     atEndOfTest(() => void child.kill('SIGKILL'))
@@ -35,16 +35,16 @@ it.each(['SIGINT', 'SIGTERM'] as const)(
     expect(await once(child, 'close')).toEqual([null, signal])
     expect((await stdout).join('')).toContain('1 record in 1 batch')
     expect(await last()).toBe('typed')
-    expect(readdirSync(root).filter((name) => name.startsWith('.'))).toEqual([
+    expect(readdirSync(logDir).filter((name) => name.startsWith('.'))).toEqual([
       '.kafka_cleanshutdown',
     ])
-    await succeeds(Verify, root, '--fail-on=warning')
+    await succeeds(Verify, logDir, '--fail-on=warning')
   },
 )
 
 it('append tells at SIGINT what a cluster has taken', async () => {
   needLinux()
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0 })
   atEndOfTest(() => broker.close())
   const topic = [`--bootstrap-server=127.0.0.1:${broker.address.port}`, '--topic=t']
   const child = spawn(process.execPath, [BIN, 'append', ...topic])
@@ -59,17 +59,17 @@ it('append tells at SIGINT what a cluster has taken', async () => {
 })
 
 it('a repair finishes the partition that it has begun, and leaves the others', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderState(join(root, 'keyed-1'))
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(join(logDir, 'keyed-1'))
   const rename = diskFileSystem.rename.bind(diskFileSystem)
   const spy = vi.spyOn(diskFileSystem, 'rename').mockImplementationOnce((from, to) => {
     process.emit('SIGTERM', 'SIGTERM')
     rename(from, to)
   })
   atEndOfTest(() => spy.mockRestore())
-  const run = await runCommand(Erase, [root, '--topic=keyed', '--offset=1'])
+  const run = await runCommand(Erase, [logDir, '--topic=keyed', '--offset=1'])
   expect(run.exitStatus).toBe(143)
   expect(run.output).toMatch(/1 record was erased[^]*keyed-0[^]*interrupted by SIGTERM/)
-  expect(folderState(join(root, 'keyed-1'))).toEqual(before)
-  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
+  expect(dirState(join(logDir, 'keyed-1'))).toEqual(before)
+  expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(true)
 })

@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { newStateDirectory, newTarget, writtenLog } from '../../support/restore.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const DAY_MS = 86_400_000
 const NO_RETENTION_CHECK = { 'log.retention.check.interval.ms': '9223372036854775807' }
 
 /** A log directory whose topic has one batch for each of these ages in days. */
 async function backup(config: Record<string, string>, ages: readonly number[]) {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const source = await newTarget({
     dir,
     topics: { t: { config } },

@@ -3,7 +3,7 @@ import { isAbsolute, join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { withCluster } from '../../../src/client/cluster.ts'
 import { alterTopicConfigs } from '../../../src/client/topic-admin.ts'
-import { Journal } from '../../../src/operations/cluster/restore/journal.ts'
+import { RestoreJournal } from '../../../src/operations/cluster/restore/journal.ts'
 import { put } from '../../support/follower.ts'
 import { newStateDirectory, newTarget, smallBackup, writtenLog } from '../../support/restore.ts'
 import { forbid } from '../../support/server/managed.ts'
@@ -98,7 +98,7 @@ describe("a topic's own configs", () => {
 test('an empty HOME puts no journal into the working directory', () => {
   newStateDirectory('')
   vi.stubEnv('HOME', '')
-  expect(isAbsolute(new Journal('cluster', 't').path)).toBe(true)
+  expect(isAbsolute(new RestoreJournal('cluster', 't').path)).toBe(true)
 })
 
 test('a dry run writes no journal', async () => {

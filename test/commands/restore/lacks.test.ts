@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import Mirror from '../../../src/commands/mirror.ts'
 import { changeStored } from '../../support/mirrored.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { newTarget } from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { MIRROR_STATE_NAME } from '../../../src/storage/index.ts'
@@ -12,7 +12,7 @@ import { MIRROR_STATE_NAME } from '../../../src/storage/index.ts'
 async function mirrorWithoutConfigs() {
   const compacted = { config: { 'cleanup.policy': 'compact' } }
   const [dir, source] = [
-    temporaryFolder(),
+    temporaryDir(),
     await newTarget({ topics: { t: compacted, _schemas: compacted } }),
   ]
   for (const topic of ['t', '_schemas']) await source.broker.seed(topic, [{ key: 'k', value: 'v' }])
@@ -59,11 +59,11 @@ test('a topic that may lack tombstones is restored only with --skip-damaged', as
 })
 
 test('a topic without any directory is refused, unless the user leaves it out', async () => {
-  const [root, target] = [copyFixture('broker-4.1.0'), await newTarget()]
-  rmSync(join(root, 'orders-none-0'), { recursive: true })
+  const [logDir, target] = [copyFixture('broker-4.1.0'), await newTarget()]
+  rmSync(join(logDir, 'orders-none-0'), { recursive: true })
   const others = '--exclude-topic=(orders-[^n]|[^ot]).*'
   for (const choice of [others, '--topic=orders-(none|gzip)']) {
-    const { stderr, exitStatus } = await target.restore(root, choice)
+    const { stderr, exitStatus } = await target.restore(logDir, choice)
     expect([exitStatus, stderr]).toEqual([
       2,
       expect.stringMatching(/orders-none.*--exclude-topic/s),
@@ -71,8 +71,8 @@ test('a topic without any directory is refused, unless the user leaves it out', 
   }
   expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
   for (const choice of [[others, '--exclude-topic=orders-none'], ['--topic=orders-gzip']])
-    expect((await target.restore(root, ...choice, '--dry-run')).exitStatus).toBe(0)
-  const { stdout, exitStatus } = await target.restore(root, others, '--skip-damaged', '--json')
+    expect((await target.restore(logDir, ...choice, '--dry-run')).exitStatus).toBe(0)
+  const { stdout, exitStatus } = await target.restore(logDir, others, '--skip-damaged', '--json')
   expect(exitStatus).toBe(0)
   expect(JSON.parse(stdout)).toMatchObject({ absentTopics: ['orders-none'], damage: [] })
 })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { adminOf, numbered } from '../../support/follower.ts'
 import { skipUnlessTaken } from '../../support/part.ts'
 import { newTarget, smallBackup, writtenLog } from '../../support/restore.ts'
@@ -170,7 +170,7 @@ test.each([
 })
 
 test('the rest is sent uncompressed when the cluster refuses a codec', async () => {
-  const [log, dir] = [writtenLog(), temporaryFolder()]
+  const [log, dir] = [writtenLog(), temporaryDir()]
   const [target, long] = [await newTarget({ dir }), 'b'.repeat(500)]
   log.batch({ a: 1 })
   log.batch({ [long]: 2 }, { compressionType: 'gzip' })
@@ -198,7 +198,7 @@ test('records that the cluster deletes before the comparison fail the restore', 
 })
 
 test('topics are left out, and the others spare the quota of partitions', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const wide = { partitions: 6, config: COMPACT }
   const source = await newTarget({
     dir,

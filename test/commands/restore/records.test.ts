@@ -6,8 +6,8 @@ import Reindex from '../../../src/commands/reindex.ts'
 import Restore from '../../../src/commands/restore.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { adminOf } from '../../support/follower.ts'
 import {
   newTarget,
@@ -30,7 +30,7 @@ function flip(file: string, position: number) {
 }
 
 function archived() {
-  const archive = join(temporaryFolder(), 'backup.tar.gz')
+  const archive = join(temporaryDir(), 'backup.tar.gz')
   execFileSync('tar', ['-czf', archive, '-C', FIXTURES, 'broker-4.1.0'])
   return archive
 }
@@ -44,7 +44,7 @@ describe('the records', () => {
   test.each(part(SOURCES, 2))(
     "of a broker's %s arrive, and each group has the same ones left",
     async (_, source) => {
-      const before = folderState(ROOT)
+      const before = dirState(ROOT)
       const target = await newTarget({ brokerConfig: { 'log.cleaner.enable': 'false' } })
       expect(await target.restore(source())).toMatchObject({ exitStatus: 0 })
       const [old, moved] = [await offsetsIn(ROOT), await offsetsIn(...target.flags)]
@@ -70,7 +70,7 @@ describe('the records', () => {
       expect((await target.restore(source())).stdout).toContain(
         'Restored 0 records, and the offsets of 0 groups',
       )
-      expect(folderState(ROOT)).toEqual(before)
+      expect(dirState(ROOT)).toEqual(before)
     },
     120_000,
   )
@@ -92,7 +92,7 @@ describe('the records', () => {
     log.batch({ ['x'.repeat(3e6)]: 6 }, { compressionType: 'zstd' })
     log.batch({ ['y'.repeat(2e6)]: 7 })
     log.batch({ appended: 1 }, { compressionType: 'gzip', logAppendTime: 9n })
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const brokerConfig = {
       'compression.type': 'snappy',
       'log.message.timestamp.type': 'LogAppendTime',
@@ -212,10 +212,10 @@ describe('damage', () => {
   )
 
   test('includes the loss of a whole partition', async () => {
-    const root = copyFixture('broker-4.1.0')
-    for (const name of readdirSync(join(root, 'keyed-1'))) rmSync(join(root, 'keyed-1', name))
-    rmSync(join(root, 'keyed-2'), { recursive: true })
-    const { exitStatus, stderr } = await (await newTarget()).restore(root, '--topic', 'keyed')
+    const logDir = copyFixture('broker-4.1.0')
+    for (const name of readdirSync(join(logDir, 'keyed-1'))) rmSync(join(logDir, 'keyed-1', name))
+    rmSync(join(logDir, 'keyed-2'), { recursive: true })
+    const { exitStatus, stderr } = await (await newTarget()).restore(logDir, '--topic', 'keyed')
     expect(stderr).toMatch(/keyed-1 lacks offsets 0 to 95.*keyed-2 lacks offsets 0 to 108/s)
     expect(stderr).toContain('the offsets of groups in keyed-2 are left out')
     expect(exitStatus).toBe(3)

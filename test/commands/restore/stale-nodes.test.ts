@@ -2,7 +2,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { newStateDirectory, newTarget, recordsIn, withoutOffsets } from '../../support/restore.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -28,17 +28,17 @@ test.each([
   ['gone', '30'],
 ])('a restore that began with the stale replica of %s continues', async (topic, endOffset) => {
   const stale = join(disks, 'node-3', `${topic}-0`)
-  const root = join(temporaryFolder(), 'node')
-  cpSync(join(disks, 'node-3'), root, { recursive: true })
+  const logDir = join(temporaryDir(), 'node')
+  cpSync(join(disks, 'node-3'), logDir, { recursive: true })
   await succeeds(
     Truncate,
-    join(root, `${topic}-0`),
+    join(logDir, `${topic}-0`),
     '--to-offset',
     endOffset,
     '--broker-is-stopped',
   )
   const target = await newTarget()
-  await target.restore(root, '--topic', topic)
+  await target.restore(logDir, '--topic', topic)
   // Earlier releases wrote no journal.
   newStateDirectory()
   const { exitStatus, stderr } = await target.restore(disks, ...FEW)

@@ -8,7 +8,7 @@ import Mirror from '../../../src/commands/mirror.ts'
 import Restore from '../../../src/commands/restore.ts'
 import { startCluster } from '../../../src/server/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { adminOf, numbered, put } from '../../support/follower.ts'
 import {
   clusterAt,
@@ -27,7 +27,7 @@ const EMPTY_TOPIC = { topics: { t: {} } }
 
 /** A log directory with the values in the topic `t`, of which the group `g` has read four. */
 async function backup(config: Record<string, string> = {}) {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const source = await newTarget({ dir, topics: { t: { config } } })
   await put(source.bootstrap, VALUES)
   await source.commit('g', 4n)
@@ -90,7 +90,7 @@ describe('a repeated restore', () => {
   })
 
   test('knows its records after compaction', async () => {
-    const [source, dir] = [join(FIXTURES, 'broker-4.1.0/compacted-0'), temporaryFolder()]
+    const [source, dir] = [join(FIXTURES, 'broker-4.1.0/compacted-0'), temporaryDir()]
     const first = await newTarget({ dir })
     await first.restore(source, '--config', 'internal.segment.bytes=4096')
     await first.broker.close()
@@ -107,13 +107,13 @@ describe('a repeated restore', () => {
   })
 
   test('does not double the records that a mirror has copied again', async () => {
-    const [dir, target] = [temporaryFolder(), await newTarget(EMPTY_TOPIC)]
+    const [dir, target] = [temporaryDir(), await newTarget(EMPTY_TOPIC)]
     const mirror = () => runCommand(Mirror, [dir, ...target.flags, '--once', '--keep', 'forever'])
     await put(target.bootstrap, ['a', 'b'])
     await mirror()
     await target.purge('2')
     // A restore from a copy cannot tell the mirror.
-    const copy = temporaryFolder()
+    const copy = temporaryDir()
     cpSync(dir, copy, { recursive: true })
     expect((await target.restore(copy)).stderr).toContain('a mirror copies them again')
     const hook = target.broker.intercept('DescribeConfigs', () => ({
@@ -239,7 +239,7 @@ test('nothing is written by a dry run, after a no, or with a flag that does not 
 })
 
 test('a cluster takes a restore while its leader moves, and its disks restore into one broker', async () => {
-  const [source, dir] = [await backup(), temporaryFolder()]
+  const [source, dir] = [await backup(), temporaryDir()]
   const cluster = await startCluster({ dir })
   onTestFinished(() => cluster.close())
   let produced = 0
@@ -265,10 +265,10 @@ test('a cluster takes a restore while its leader moves, and its disks restore in
 test('a mirror records the number of replicas, and a restore gives it back', async () => {
   newStateDirectory()
   const topics = { t: { replicationFactor: 2 } }
-  const cluster = await startCluster({ dir: temporaryFolder(), topics })
+  const cluster = await startCluster({ dir: temporaryDir(), topics })
   onTestFinished(() => cluster.close())
   const { flags, restore } = clusterAt(cluster.bootstrapServers.join())
-  const backup = temporaryFolder()
+  const backup = temporaryDir()
   await succeeds(Mirror, backup, ...flags, '--once', '--keep', '30d')
   const replicasOf = async (run: Promise<{ stdout: string }>) =>
     (JSON.parse((await run).stdout) as { topics: { replicationFactor: number }[] }).topics[0]

@@ -5,7 +5,7 @@ import Append from '../../../src/commands/append.ts'
 import Export from '../../../src/commands/export.ts'
 import Read from '../../../src/commands/read.ts'
 import { avroDecoder } from '../../../src/formats/decode/avro.ts'
-import { DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
+import { DECODE_DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
 import { decodedBytesOf, jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { type Plan, PlannedValue } from '../../../src/formats/decode/plan.ts'
 import { protobufDecoder } from '../../../src/formats/decode/protobuf.ts'
@@ -52,7 +52,7 @@ async function codecOf(format: Format, given: unknown) {
 
 function inLoop({ root }: Plan, bytes: Buffer): string | undefined {
   const form = loop.add(root, { bytes, end: bytes.length, generation: 0 }, 0, bytes.length)
-  return form === DECLINED ? undefined : loop.take().toString('latin1')
+  return form === DECODE_DECLINED ? undefined : loop.take().toString('latin1')
 }
 
 /** Compares a value, each of its beginnings, and the value with a byte put at each place. */

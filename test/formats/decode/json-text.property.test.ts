@@ -4,7 +4,7 @@ import { decodedBytesOf, jsonTextOf } from '../../../src/formats/decode/json-tex
 import { recordToJsonLine } from '../../support/one-record.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
-import { contextOf } from '../../../src/records/record-context.ts'
+import { recordContextOf } from '../../../src/records/record-context.ts'
 
 const LONG = 48 * 1024
 
@@ -14,7 +14,7 @@ it('a long text becomes the same JSON piece by piece, whatever stands where a pi
   const batch = batchAt(builder.build() ?? Buffer.alloc(0))
   const [record] = batch.records()
   if (record === undefined) throw new Error('no record')
-  const context = contextOf(batch, null)
+  const context = recordContextOf(batch, null)
   const unit = fc.constantFrom('a', '"', '\n', 'é', '😀', '\ud83d', '\ude00', '\\')
   await fc.assert(
     fc.property(fc.array(unit, { maxLength: 6 }), fc.nat(8), (units, before) => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LongNumber, parseJsonLossless } from '../../../src/formats/decode/long-numbers.ts'
+import { LosslessNumber, parseJsonLossless } from '../../../src/formats/decode/long-numbers.ts'
 
 test.each([
   '1.00000000000000001',
@@ -9,7 +9,7 @@ test.each([
   '1e999',
   '1e-999',
 ])('a number that a double would change stays as it is written: %#', (text) => {
-  expect(parseJsonLossless(`{"a":${text}}`)).toStrictEqual({ a: new LongNumber(text) })
+  expect(parseJsonLossless(`{"a":${text}}`)).toStrictEqual({ a: new LosslessNumber(text) })
 })
 
 test('other fractions are doubles, also beside a large integer', () => {

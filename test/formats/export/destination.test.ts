@@ -8,10 +8,10 @@ import {
 } from '../../../src/formats/export/destination.ts'
 import { NO_LOG, OutputPath } from '../../../src/formats/output/output-path.ts'
 import { Inputs } from '../../../src/sources/locate/inputs.ts'
-import { sourcesOf } from '../../../src/sources/read/record-source.ts'
+import { partitionSourcesOf } from '../../../src/sources/read/record-source.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const DIR = join(FIXTURES, 'broker-4.1.0/orders-none-0')
 
@@ -20,7 +20,7 @@ async function exported(
   options: Partial<ExportFileOptions> & Pick<ExportFileOptions, 'format'>,
 ): Promise<{ readonly result: ExportResult; readonly notes: readonly string[] }> {
   const notes: string[] = []
-  const result = await exportToFile(sourcesOf(sourceAt([DIR])), {
+  const result = await exportToFile(partitionSourcesOf(sourceAt([DIR])), {
     output: new OutputPath(path, new Inputs([DIR]), NO_LOG),
     encodings: { key: 'utf8', value: 'utf8' },
     parquet: { key: 'bytes', value: 'bytes', codec: 'snappy' },
@@ -42,7 +42,7 @@ async function exported(
 
 describe.each(['csv', 'ndjson'] as const)('an export to %s that is interrupted', (format) => {
   it('keeps FILE.partial, reports it, and can be resumed', async () => {
-    const file = join(temporaryFolder(), `out.${format}`)
+    const file = join(temporaryDir(), `out.${format}`)
     const stop = new AbortController()
     const onProgress = (): void => {
       stop.abort()
@@ -57,7 +57,7 @@ describe.each(['csv', 'ndjson'] as const)('an export to %s that is interrupted',
     const rest = await exported(file, { format, resume: true })
     expect(rest.notes).toEqual([])
     expect(existsSync(`${file}.partial`)).toBe(false)
-    const whole = join(temporaryFolder(), `whole.${format}`)
+    const whole = join(temporaryDir(), `whole.${format}`)
     const { result: all } = await exported(whole, { format })
     expect(readFileSync(file)).toEqual(readFileSync(whole))
     expect(result.records + rest.result.records).toBe(all.records)
@@ -65,7 +65,7 @@ describe.each(['csv', 'ndjson'] as const)('an export to %s that is interrupted',
 })
 
 it('an export to .gz that is interrupted does not suggest --resume', async () => {
-  const file = join(temporaryFolder(), 'out.csv.gz')
+  const file = join(temporaryDir(), 'out.csv.gz')
   const stop = new AbortController()
   const onProgress = (): void => stop.abort()
   const { notes } = await exported(file, { format: 'csv', onProgress, signal: stop.signal })
@@ -73,7 +73,7 @@ it('an export to .gz that is interrupted does not suggest --resume', async () =>
 })
 
 it('an export to Parquet that is interrupted leaves nothing', async () => {
-  const file = join(temporaryFolder(), 'out.parquet')
+  const file = join(temporaryDir(), 'out.parquet')
   const { result, notes } = await exported(file, { format: 'parquet', signal: AbortSignal.abort() })
   expect(result).toMatchObject({ interrupted: true })
   expect(notes).toEqual([])
@@ -82,8 +82,8 @@ it('an export to Parquet that is interrupted leaves nothing', async () => {
 
 it('progress counts the bytes of all batches', async () => {
   const done: number[] = []
-  const file = join(temporaryFolder(), 'out.ndjson')
+  const file = join(temporaryDir(), 'out.ndjson')
   await exported(file, { format: 'ndjson', onProgress: (bytes) => done.push(bytes) })
   expect(done).toEqual([...done].sort((a, b) => a - b))
-  expect(done.at(-1)).toBe(sourcesOf(sourceAt([DIR]))[0]?.sizeInBytes)
+  expect(done.at(-1)).toBe(partitionSourcesOf(sourceAt([DIR]))[0]?.sizeInBytes)
 })

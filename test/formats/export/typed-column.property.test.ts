@@ -11,9 +11,9 @@ import {
 } from '../../../src/formats/decode/column-type.ts'
 import { JsonValue } from '../../../src/formats/decode/json-text.ts'
 import { typeWithJson } from '../../../src/formats/decode/json-type.ts'
-import { typeWith } from '../../../src/formats/export/decoded-types.ts'
+import { typeWithDecoded } from '../../../src/formats/export/decoded-types.ts'
 import { LeafColumn, ParquetFile } from '../../../src/formats/export/parquet-file.ts'
-import { Runs } from '../../../src/formats/export/parquet-runs.ts'
+import { RleEncoder } from '../../../src/formats/export/parquet-runs.ts'
 import { TypedColumn } from '../../../src/formats/export/typed-column.ts'
 import { columnNotes } from '../../../src/formats/export/column-notes.ts'
 import { parseJsonLossless } from '../../../src/formats/decode/long-numbers.ts'
@@ -62,7 +62,7 @@ test('runs have the bytes that the library writes', async () => {
   const run = fc.tuple(fc.nat(300), fc.integer({ min: 1, max: 20 }))
   await fc.assert(
     fc.property(fc.array(run), fc.constantFrom(1, 5, 300), (given, most) => {
-      const runs = new Runs(most)
+      const runs = new RleEncoder(most)
       for (const [value, count] of given) runs.add(value % (most + 1), count)
       const all = given.flatMap(([value, count]) => Array<number>(count).fill(value % (most + 1)))
       const expected = new ByteWriter()
@@ -106,9 +106,9 @@ test('a guessed type takes just the values that leave it as it is, and gives the
   await fc.assert(
     fc.property(fc.oneof(...pairs), fc.constantFrom(1, 2), (texts, sampleCount) => {
       const values = texts.map((text) => new JsonValue(Buffer.from(text)))
-      const guess = values.slice(0, sampleCount).reduce(typeWith, NULL_TYPE)
+      const guess = values.slice(0, sampleCount).reduce(typeWithDecoded, NULL_TYPE)
       const file = Buffer.from(fileOf(values, guess, Infinity, true))
-      const isRight = values.reduce(typeWith, guess) === guess
+      const isRight = values.reduce(typeWithDecoded, guess) === guess
       expect(file.length > 0).toBe(isRight)
       if (file.length > 0) expect(file.equals(Buffer.from(fileOfJson(texts)))).toBe(true)
     }),
@@ -166,7 +166,7 @@ test('WebAssembly writes the file that TypeScript writes', { timeout: 0 }, async
       const values = texts.map((text) =>
         text === null ? undefined : new JsonValue(Buffer.from(text), 0, undefined, window),
       )
-      const type = values.slice(0, sampleCount).reduce(typeWith, NULL_TYPE)
+      const type = values.slice(0, sampleCount).reduce(typeWithDecoded, NULL_TYPE)
       return Buffer.from(fileOf(values, type, 7, true)).toString('latin1')
     })
     expect(own).toBe(expected)

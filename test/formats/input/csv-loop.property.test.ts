@@ -1,8 +1,8 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../../src/base/bytes/views.ts'
-import { CsvFields, type CsvSyntax, QUOTINGS } from '../../../src/formats/input/csv/fields.ts'
-import { DECLINED, findCsvLoop } from '../../../src/formats/input/csv/loop.ts'
+import { CsvRowScanner, type CsvSyntax, QUOTINGS } from '../../../src/formats/input/csv/fields.ts'
+import { ROW_DECLINED, findCsvLoop } from '../../../src/formats/input/csv/loop.ts'
 import { jsonMembersOf, RowBuffer } from '../../../src/formats/input/row-buffer.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
@@ -19,16 +19,19 @@ function compare(text: string, syntax: CsvSyntax, names: readonly (string | unde
   const members = jsonMembersOf(names)
   const [json, expectedJson, unescaped] = [new RowBuffer(), new RowBuffer(), new RowBuffer()]
   const loop = findCsvLoop(syntax, members, json) ?? expect.fail('WebAssembly is missing')
-  const [fields, expected] = [new CsvFields(syntax, unescaped), new CsvFields(syntax, unescaped)]
+  const [fields, expected] = [
+    new CsvRowScanner(syntax, unescaped),
+    new CsvRowScanner(syntax, unescaped),
+  ]
   const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
-  const cellsOf = (row: CsvFields): (string | null)[] =>
+  const cellsOf = (row: CsvRowScanner): (string | null)[] =>
     Array.from({ length: row.count }, (_, field) =>
       row.isNull(field) ? null : textOf(row.bytesOf(field)),
     )
   let taken = 0
   for (let start = 0; start < window.length;) {
     const next = loop.scan(window, start, fields)
-    if (next === DECLINED) {
+    if (next === ROW_DECLINED) {
       start = window.bytes.indexOf('\n', start) + 1 || window.length
       continue
     }

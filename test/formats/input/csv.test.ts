@@ -1,7 +1,11 @@
 import { describe, expect, test, vi } from 'vitest'
 import { CsvReader } from '../../../src/formats/input/csv/reader.ts'
 import type { TextOptions } from '../../../src/formats/input/formats.ts'
-import { MAX_COLUMNS, MAX_NAMES_BYTES, MAX_ROW_BYTES } from '../../../src/formats/input/limits.ts'
+import {
+  MAX_INPUT_COLUMNS,
+  MAX_NAMES_BYTES,
+  MAX_ROW_BYTES,
+} from '../../../src/formats/input/limits.ts'
 import { readText } from '../../support/input.ts'
 import { EXHAUSTIVE } from '../../support/part.ts'
 
@@ -144,7 +148,9 @@ describe('columns', () => {
   })
 
   test('have a limit', async () => {
-    await expect(read(`${'a,'.repeat(MAX_COLUMNS)}a\n`)).rejects.toThrow('more than 100000 columns')
+    await expect(read(`${'a,'.repeat(MAX_INPUT_COLUMNS)}a\n`)).rejects.toThrow(
+      'more than 100000 columns',
+    )
   })
 })
 

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import type { ColumnChoice } from '../../../src/formats/input/columns.ts'
 import { openImport } from '../../../src/formats/input/import.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { kept, type KeptRecord } from '../../support/input.ts'
 import { EXHAUSTIVE } from '../../support/part.ts'
 
@@ -95,14 +95,14 @@ async function recordsOf(path: string, columns: ColumnChoice): Promise<KeptRecor
 }
 
 test('a file that is imported as a whole gives the same records day by day', async () => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const numRuns = EXHAUSTIVE ? 6000 : 200
   let accepted = 0
   await fc.assert(
     fc.asyncProperty(input, async ({ file, names, days, columns }) => {
       const read = (rows: readonly Row[]): ReturnType<typeof recordsOf> => {
-        writeFileSync(join(folder, file), WRITERS[file]?.(names, rows) ?? '')
-        return recordsOf(join(folder, file), columns)
+        writeFileSync(join(dir, file), WRITERS[file]?.(names, rows) ?? '')
+        return recordsOf(join(dir, file), columns)
       }
       const whole = await read(days.flat())
       if (typeof whole === 'string') return

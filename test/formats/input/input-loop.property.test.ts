@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../../src/base/bytes/views.ts'
-import { DECLINED, findObjectLoop } from '../../../src/formats/input/json/loop.ts'
+import { OBJECT_DECLINED, findObjectLoop } from '../../../src/formats/input/json/loop.ts'
 import { JsonReader } from '../../../src/formats/input/json/reader.ts'
 import { LineReader } from '../../../src/formats/input/lines.ts'
 import { RowBuffer } from '../../../src/formats/input/row-buffer.ts'
@@ -149,7 +149,7 @@ test('the loop takes headers and text outside ASCII', () => {
   const loop = findObjectLoop(new RowBuffer()) ?? expect.fail('WebAssembly is missing')
   const window = new Views(Buffer.from('{"k": "語\\u00fc", "h": [["a", null], ["b", "\\n"]]}'))
   const names = ['"k"', '"h"'].map((name) => Buffer.from(name))
-  expect(loop.scan(window, 0, names.toReversed())).toBe(DECLINED)
+  expect(loop.scan(window, 0, names.toReversed())).toBe(OBJECT_DECLINED)
   expect(loop.scan(window, 0, names)).toBe(window.length)
   table.clear()
   table.setBytes(0, KEY, null)

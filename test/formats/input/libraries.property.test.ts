@@ -10,7 +10,7 @@ import { KafkatsError } from '../../../src/base/errors.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { parquetRecords } from '../../../src/formats/input/parquet/reader.ts'
 import { openParquetFile } from '../../../src/formats/parquet/file.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { kept, readText } from '../../support/input.ts'
 
 test('a table of text has the rows that csv-parse finds', async () => {
@@ -141,7 +141,7 @@ async function rowsOf(path: string, bytes: Uint8Array): Promise<string[]> {
 }
 
 test('a Parquet file has the rows that hyparquet finds', async () => {
-  const path = join(temporaryFolder(), 'table.parquet')
+  const path = join(temporaryDir(), 'table.parquet')
   await fc.assert(
     fc.property(parquetFile, async (file) => {
       const expected = await parquetReadObjects({ file, utf8: false })
@@ -154,7 +154,7 @@ test('a Parquet file has the rows that hyparquet finds', async () => {
 })
 
 test('a Parquet file with a wrong byte gives rows or a KafkatsError', async () => {
-  const path = join(temporaryFolder(), 'table.parquet')
+  const path = join(temporaryDir(), 'table.parquet')
   await fc.assert(
     fc.property(parquetFile, fc.nat(), fc.nat(255), async (file, at, byte) => {
       await rowsOf(path, new Uint8Array(file).with(at % file.byteLength, byte)).catch(

@@ -6,7 +6,7 @@ import { textRecords } from '../../../src/formats/input/formats.ts'
 import { Input } from '../../../src/formats/input/input.ts'
 import { TableFiller } from '../../../src/formats/input/table-filler.ts'
 import type { InputRecord } from '../../../src/records/input-table.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { kept } from '../../support/input.ts'
 
 test('a note and an error come after the rows before them', () => {
@@ -40,7 +40,7 @@ test.each([
   async (format, header, lineOf) => {
     const text = header + VALUES.map(lineOf).join('\n')
     for (const contents of [text, gzipSync(text, { level: 0 })]) {
-      const path = join(temporaryFolder(), 'input')
+      const path = join(temporaryDir(), 'input')
       writeFileSync(path, contents)
       const input = Input.open(path)
       const groups = textRecords(input, format, {

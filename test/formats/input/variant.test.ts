@@ -7,7 +7,7 @@ import { writeMetadata } from 'hyparquet-writer/src/metadata.js'
 import { expect, test } from 'vitest'
 import Import from '../../../src/commands/import.ts'
 import Read from '../../../src/commands/read.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const hex = (text: string) => Uint8Array.from(Buffer.from(text.replaceAll(' ', ''), 'hex'))
@@ -38,7 +38,7 @@ async function imported(column: SchemaElement[], cell: unknown, sparkSchema?: st
     ]
   const footer = new ByteWriter()
   writeMetadata(footer, metadata)
-  const [file, dir] = [join(temporaryFolder(), 'in.parquet'), join(temporaryFolder(), 'new-0')]
+  const [file, dir] = [join(temporaryDir(), 'in.parquet'), join(temporaryDir(), 'new-0')]
   writeFileSync(
     file,
     Buffer.concat([Buffer.from(plain), Buffer.from(footer.getBuffer()), Buffer.from('PAR1')]),

@@ -10,7 +10,7 @@ import {
 } from '../../../src/formats/output/output-path.ts'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
 import { Inputs } from '../../../src/sources/locate/inputs.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const FORCE = { force: true }
@@ -30,7 +30,7 @@ async function finish(file: OutputFile, text = '!'): Promise<void> {
 
 beforeEach(() => {
   needLinux()
-  top = temporaryFolder()
+  top = temporaryDir()
 })
 
 it.each([FORCE, RESUME])(

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { isLogFile } from '../../../src/formats/output/log-files.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const SRC = fileURLToPath(new URL('../../../src', import.meta.url))
 const NAMES = join('storage', 'files', 'names.ts')
@@ -22,7 +22,7 @@ it('only names.ts spells the names of the files that kafkats adds to a log direc
 })
 
 it('no output may replace a file that names.ts names', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const names = ownNamesIn(NAMES)
   expect(names).toContain('kafkats-mirror-hold-1.json')
   expect(names.filter((name) => !isLogFile(join(dir, name)))).toEqual([])

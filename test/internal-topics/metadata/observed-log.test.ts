@@ -5,7 +5,7 @@ import {
   leaderChangeBatch,
   metadataBatch,
 } from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../../src/internal-topics/metadata/log.ts'
 import { ObservedLog } from '../../../src/internal-topics/metadata/observed-log.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
@@ -19,7 +19,7 @@ const LEVEL = 27
 const theirs = (): unknown[] =>
   orderedMetadata(readFileSync(join(CHANGES, 'image.ndjson'), 'utf8').trim().split('\n'))
 
-const recorded = (name: string): Buffer => readFileSync(join(CHANGES, METADATA_FOLDER, name))
+const recorded = (name: string): Buffer => readFileSync(join(CHANGES, METADATA_DIR_NAME, name))
 
 /** A batch with one new topic for each name. */
 function topics(baseOffset: bigint, epoch: number, ...names: readonly string[]): Buffer {

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
-import { METADATA_FOLDER, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { MetadataReplay } from '../../../src/internal-topics/metadata/replay.ts'
 import type { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
@@ -10,7 +10,7 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { metadataLines, orderedMetadata } from '../../support/metadata-lines.ts'
 
 const QUORUM = join(FIXTURES, 'quorum')
-const CHANGES = join(QUORUM, 'changes', METADATA_FOLDER)
+const CHANGES = join(QUORUM, 'changes', METADATA_DIR_NAME)
 
 function replayed(name: string, before = Infinity): MetadataState {
   const replay = new MetadataReplay()
@@ -23,9 +23,9 @@ function replayed(name: string, before = Infinity): MetadataState {
 
 describe('metadata that real controllers wrote', () => {
   it.each(['changes', 'access', '4.4.0'])('%s is what Kafka makes of it', (name) => {
-    const root = join(QUORUM, name)
-    const state = readMetadataLog(diskFileSystem, root)?.state
-    const theirs = readFileSync(join(root, 'image.ndjson'), 'utf8').trim().split('\n')
+    const logDir = join(QUORUM, name)
+    const state = readMetadataLog(diskFileSystem, logDir)?.state
+    const theirs = readFileSync(join(logDir, 'image.ndjson'), 'utf8').trim().split('\n')
     expect(orderedMetadata(state === undefined ? [] : metadataLines(state))).toEqual(
       orderedMetadata(theirs),
     )

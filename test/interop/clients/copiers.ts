@@ -56,9 +56,9 @@ async function buildFranzGo(): Promise<string | undefined> {
     () => false,
   )
   if (!hasGo) return undefined
-  const folder = mkdtempSync(join(tmpdir(), 'kafkats-franz-go-'))
-  process.once('exit', () => rmSync(folder, { recursive: true }))
-  const program = join(folder, 'copier')
+  const dir = mkdtempSync(join(tmpdir(), 'kafkats-franz-go-'))
+  process.once('exit', () => rmSync(dir, { recursive: true }))
+  const program = join(dir, 'copier')
   await run('go', ['build', '-o', program, '.'], { cwd: join(CLIENTS, 'franz-go') })
   return program
 }

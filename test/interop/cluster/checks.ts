@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { METADATA_WITH_IDS } from '../../../src/client/exchanges.ts'
 import { NodeConnection } from '../../../src/client/node-connection.ts'
-import { partitionsOf } from '../../../src/server/cluster-broker/metadata.ts'
+import { partitionStatesOf } from '../../../src/server/cluster-broker/metadata.ts'
 import { readControlRecordType } from '../../../src/records/control-record.ts'
 import { batchesOf, logDifference } from '../../support/folders/log-difference.ts'
 import type { Broker } from './broker.ts'
@@ -79,7 +79,7 @@ function epochsIn(dir: string): string {
 export function checkReplicas(stage: Stage): Promise<readonly string[]> {
   return last(() =>
     [...stage.now.image.topics.values()].flatMap(({ name }) =>
-      partitionsOf(stage.now, name).flatMap(({ replicas }, partition) => {
+      partitionStatesOf(stage.now, name).flatMap(({ replicas }, partition) => {
         const dirs = stage.brokers
           .filter(({ id }) => replicas.includes(id))
           .map((broker) => join(broker.root, `${name}-${partition}`))
@@ -109,7 +109,7 @@ export async function checkBrokers(stage: Stage): Promise<readonly string[]> {
     )
     for (const broker of stage.brokers) {
       const own = [...stage.now.image.topics.values()].flatMap(({ name }) =>
-        partitionsOf(stage.now, name).flatMap(({ replicas }, i) =>
+        partitionStatesOf(stage.now, name).flatMap(({ replicas }, i) =>
           replicas.includes(broker.id) ? [`${name}-${i}`] : [],
         ),
       )

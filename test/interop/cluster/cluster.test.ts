@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
-import { play, verifyFolders } from './play.ts'
+import { play, verifyDirs } from './play.ts'
 import { Stage } from './stage.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** A broker of Kafka and one of kafkats fail under load; `npm run test:cluster` does more of it with more of them. */
 let stage: Stage
 
 beforeAll(async () => {
   stage = await Stage.start({
-    folder: temporaryFolder(),
+    folder: temporaryDir(),
     controllers: 1,
     programs: ['kafka', 'kafkats'],
     random: randomNumbers(1),
@@ -32,5 +32,5 @@ test.each([
 )
 
 test('both leave directories without damage', async () => {
-  expect(await verifyFolders(stage)).toEqual([])
+  expect(await verifyDirs(stage)).toEqual([])
 }, 600_000)

@@ -57,7 +57,7 @@ export async function play(
 }
 
 /** Stops all brokers in order, and lets `kafkats verify` look at what they leave. @returns what it finds */
-export async function verifyFolders(stage: Stage): Promise<readonly string[]> {
+export async function verifyDirs(stage: Stage): Promise<readonly string[]> {
   const problems: string[] = []
   for (const broker of stage.brokers) await broker.stop()
   for (const broker of stage.brokers) {

@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
 import type { Program } from './broker.ts'
-import { play, verifyFolders } from './play.ts'
+import { play, verifyDirs } from './play.ts'
 import { SCENARIOS } from './scenarios.ts'
 import { Stage } from './stage.ts'
 
@@ -49,7 +49,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
 
 const firstSeed = Number(values.seed ?? Math.floor(Math.random() * 1e6))
 const rounds = Number(values.rounds)
-const folder = mkdtempSync(join(tmpdir(), 'kafkats-cluster-'))
+const dir = mkdtempSync(join(tmpdir(), 'kafkats-cluster-'))
 const programs = [
   ...Array.from({ length: values.embedded ? 0 : Number(values.kafka) }, (): Program => 'kafka'),
   ...Array.from({ length: values.embedded ? 3 : Number(values.kafkats) }, (): Program => 'kafkats'),
@@ -57,10 +57,14 @@ const programs = [
 const problems: string[] = []
 const totals = new Map<string, number>()
 let random = randomNumbers(firstSeed)
-console.log(`Kafka ${process.env['KAFKA_VERSION'] ?? '4.1.0'}, seed ${firstSeed}, ${folder}`)
+console.log(`Kafka ${process.env['KAFKA_VERSION'] ?? '4.1.0'}, seed ${firstSeed}, ${dir}`)
 
 const stage = await Stage.start({
-  ...{ folder, programs, controllers: values.embedded ? 'embedded' : Number(values.controllers) },
+  ...{
+    folder: dir,
+    programs,
+    controllers: values.embedded ? 'embedded' : Number(values.controllers),
+  },
   random: () => random(),
   tell: (line) => console.log(line),
 })
@@ -83,7 +87,7 @@ try {
     }
     if (Date.now() > end) break
   }
-  if (problems.length === 0) problems.push(...(await verifyFolders(stage)))
+  if (problems.length === 0) problems.push(...(await verifyDirs(stage)))
 } catch (error) {
   problems.push(error instanceof Error ? (error.stack ?? error.message) : String(error))
 } finally {
@@ -94,11 +98,11 @@ console.log(
   `${stage.faults} faults in ${minutes} minutes, ${stage.watch.answers} answers of leaders`,
 )
 for (const [what, count] of totals) console.log(`  ${count} ${what}`)
-if (problems.length === 0) rmSync(folder, { recursive: true })
+if (problems.length === 0) rmSync(dir, { recursive: true })
 else {
   for (const broker of stage.brokers)
     console.log(`${broker.name} said: ${broker.said.slice(-3000)}`)
   for (const problem of problems) console.log(`PROBLEM ${problem}`)
-  console.log(`the directories are in ${folder}`)
+  console.log(`the directories are in ${dir}`)
 }
 process.exit(problems.length === 0 ? 0 : 1)

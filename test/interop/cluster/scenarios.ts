@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { partitionsOf } from '../../../src/server/cluster-broker/metadata.ts'
+import { partitionStatesOf } from '../../../src/server/cluster-broker/metadata.ts'
 import { deleteTopic, electPreferred, reassign } from './admin.ts'
 import type { Broker, Program } from './broker.ts'
 import { LIBFAKETIME } from './clock.ts'
@@ -162,7 +162,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       }
       // A replica that is away would keep its directory.
       for (const topic of before) {
-        for (const [partition, { replicas }] of partitionsOf(stage.now, topic).entries()) {
+        for (const [partition, { replicas }] of partitionStatesOf(stage.now, topic).entries()) {
           const all = [...replicas, ...ids.filter((id) => !replicas.includes(id))]
           await until(`${topic}-${partition} moves to ${all.join()}`, async () => {
             const error = await reassign(stage.bootstrap, topic, partition, all)
@@ -177,7 +177,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     round: async (stage, _, round) => {
       const name = 'again'
       const broker = brokerIn(stage, 'leader', name, round)
-      if (partitionsOf(stage.now, name).length > 0) {
+      if (partitionStatesOf(stage.now, name).length > 0) {
         if (round % 2 === 1) await crash(stage, broker, `, which leads a partition of ${name}`)
         stage.change(`${name} is deleted`)
         await deleteTopic(stage.bootstrap, name)

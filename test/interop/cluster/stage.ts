@@ -7,7 +7,7 @@ import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import {
   type ClusterImage,
   ObservedMetadata,
-  partitionsOf,
+  partitionStatesOf,
 } from '../../../src/server/cluster-broker/metadata.ts'
 import { type ClusterNode, KafkaCluster } from '../../support/kafka/cluster.ts'
 import { Broker, type Program } from './broker.ts'
@@ -88,7 +88,7 @@ export class Stage {
   }
 
   static async start(options: StageOptions): Promise<Stage> {
-    const { folder, controllers, programs } = options
+    const { folder: dir, controllers, programs } = options
     const pids = new Map<number, () => number | undefined>()
     const network = new Network(
       () =>
@@ -96,7 +96,7 @@ export class Stage {
     )
     const ids = programs.map((_, i) => i + 1)
     const embedded = controllers === 'embedded' ? await startEmbedded(options, network) : undefined
-    const cluster = await KafkaCluster.start(folder, {
+    const cluster = await KafkaCluster.start(dir, {
       controllers: controllers === 'embedded' ? 0 : controllers,
       controllerAt: embedded?.address,
       brokers: programs.length,
@@ -196,7 +196,7 @@ export class Stage {
   }
 
   leaderOf(topic: string, partition: number): Broker | undefined {
-    const leader = partitionsOf(this.now, topic)[partition]?.leader
+    const leader = partitionStatesOf(this.now, topic)[partition]?.leader
     return this.brokers.find(({ id }) => id === leader)
   }
 
@@ -212,7 +212,7 @@ export class Stage {
     const look = (): boolean => {
       behind = [...this.now.image.topics.values()]
         .flatMap(({ name }) =>
-          partitionsOf(this.now, name).map((state, i) => ({ name: `${name}-${i}`, ...state })),
+          partitionStatesOf(this.now, name).map((state, i) => ({ name: `${name}-${i}`, ...state })),
         )
         .filter(({ isr, replicas, leader }) => leader < 0 || isr.length < replicas.length)
         .map(({ name, leader, isr }) => `${name} led by ${leader}, in sync: ${isr.join()}`)
@@ -236,13 +236,13 @@ export class Stage {
 
 /** @returns also the address of the proxy in front of it */
 async function startEmbedded(
-  { folder, tell }: StageOptions,
+  { folder: dir, tell }: StageOptions,
   network: Network,
 ): Promise<{ readonly controller: Controller; readonly address: string }> {
   const port = await freePort()
   const address = await network.inFrontOf(CONTROLLER_ID, `127.0.0.1:${port}`)
   const controller = await Controller.start({
-    dir: join(folder, 'controller'),
+    dir: join(dir, 'controller'),
     config: new BrokerConfig(),
     port,
     advertised: parseHostPort(address),

@@ -6,7 +6,7 @@ import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import {
   type ClusterImage,
   type ObservedMetadata,
-  partitionsOf,
+  partitionStatesOf,
 } from '../../../src/server/cluster-broker/metadata.ts'
 import type { Broker } from './broker.ts'
 
@@ -60,7 +60,7 @@ export class Watch {
 
   #look(now: ClusterImage): void {
     for (const { name } of now.image.topics.values()) {
-      for (const [i, { isr, leader, leaderEpoch }] of partitionsOf(now, name).entries()) {
+      for (const [i, { isr, leader, leaderEpoch }] of partitionStatesOf(now, name).entries()) {
         if (leader < 0) continue
         const where = `${name}-${i} in epoch ${leaderEpoch}`
         if (!isr.includes(leader)) this.#problems.add(`${where}: leader ${leader} is not in sync`)
@@ -94,7 +94,7 @@ export class Watch {
       isolationLevel: 0,
       topics: [...image.topics.values()].map(({ name }) => ({
         name,
-        partitions: partitionsOf(this.#metadata.now, name).map((_, partitionIndex) => ({
+        partitions: partitionStatesOf(this.#metadata.now, name).map((_, partitionIndex) => ({
           partitionIndex,
           currentLeaderEpoch: -1,
           timestamp: LATEST,

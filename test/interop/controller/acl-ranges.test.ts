@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import {
   AUTHORIZER_CONFIG,
   CLIENTS,
@@ -25,7 +25,7 @@ test(`the recorded answers are those of Kafka ${RELEASE}`, async () => {
   const settings = Object.entries(AUTHORIZER_CONFIG).map((config) => config.join('='))
   for (const releaseVersion of RANGE_VERSIONS) {
     const size = { brokers: 0, settings, release: RELEASE, releaseVersion }
-    const kafka = await KafkaCluster.start(temporaryFolder(), size)
+    const kafka = await KafkaCluster.start(temporaryDir(), size)
     atEndOfTest(() => kafka.kill())
     const create = () => createForHosts(parseHostPort(kafka.controllers[0]?.address ?? ''))
     // The controller listens before it has been elected.

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { KafkaCluster } from '../../support/kafka/cluster.ts'
 import { playHistories, RECORDED_HISTORIES } from '../../support/kafka/controller-histories.ts'
 import { embeddedController } from '../../support/kafka/embedded-controller.ts'
@@ -14,7 +14,7 @@ test("Kafka's controller and ours have the same leader, epochs and ISR after eac
     'broker.heartbeat.interval.ms=7000',
     'auto.leader.rebalance.enable=false',
   ]
-  const kafka = await KafkaCluster.start(temporaryFolder(), { brokers: 0, settings })
+  const kafka = await KafkaCluster.start(temporaryDir(), { brokers: 0, settings })
   atEndOfTest(() => kafka.kill())
   const theirs = await playHistories(parseHostPort(kafka.controllers[0]?.address ?? ''))
   if (process.env['WRITE_FIXTURES'] === '1') {

@@ -8,7 +8,7 @@ import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** The clock of both; the oracle's is fixed at it. */
 const NOW = 1767225600000
@@ -157,15 +157,15 @@ function expectSameFiles(after: string, before: string): void {
  * they must be those that we rebuild.
  */
 async function expectKafkaAgrees(dir: string, runs: number): Promise<Record<string, unknown>> {
-  const clean = join(temporaryFolder(), basename(dir))
+  const clean = join(temporaryDir(), basename(dir))
   cpSync(dir, clean, { recursive: true })
   const state = await openInKafka(clean, { cleanShutdown: true })
   expectSameFiles(clean, dir)
 
-  const crashed = join(temporaryFolder(), basename(dir))
+  const crashed = join(temporaryDir(), basename(dir))
   cpSync(dir, crashed, { recursive: true })
   for (const name of readdirSync(crashed)) if (INDEX.test(name)) rmSync(join(crashed, name))
-  const ours = join(temporaryFolder(), basename(dir))
+  const ours = join(temporaryDir(), basename(dir))
   cpSync(crashed, ours, { recursive: true })
   Log.open(ours, { config: SETTINGS, cleanShutdown: false, now: () => BigInt(NOW) }).close()
   const recovered = await openInKafka(crashed, { cleanShutdown: false })
@@ -178,7 +178,7 @@ describe.each(COMPRESSION_TYPES)('what append writes with %s', (codec) => {
   const COUNT = 1500
   let dir: string
   beforeAll(async () => {
-    dir = join(temporaryFolder(), 'orders-0')
+    dir = join(temporaryDir(), 'orders-0')
     const flags = ['--input', 'ndjson', '--encoding', 'base64', '--compression', codec]
     await append(dir, [...flags, '--leader-epoch', '3'], ndjsonRecords(COUNT))
   })
@@ -216,7 +216,7 @@ describe('what append writes as producers', () => {
     Array.from({ length: count }, (_, i) => `key-${i % 7}:value ${from + i}\n`).join('')
 
   beforeAll(async () => {
-    dir = join(temporaryFolder(), 'payments-0')
+    dir = join(temporaryDir(), 'payments-0')
     const flags = ['-K', ':', '--compression', 'zstd']
     const transactional = [...flags, '--producer-id', '8', '--transactional']
     await append(dir, [...flags, '--producer-id', '7'], lines(0, 400))
@@ -246,7 +246,7 @@ describe('what append writes as producers', () => {
   })
 
   it('has the aborted transaction in the place that Kafka finds, and read_committed leaves it out', async () => {
-    const copy = join(temporaryFolder(), basename(dir))
+    const copy = join(temporaryDir(), basename(dir))
     cpSync(dir, copy, { recursive: true })
     await oracle.ask({ cmd: 'open', dir: copy, now: NOW, config: SETTINGS, cleanShutdown: true })
     await oracle.ask({ cmd: 'setHighWatermark', offset: 1463 })

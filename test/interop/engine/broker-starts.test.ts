@@ -3,12 +3,12 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import {
   BROKER_STATES,
   type BrokerState,
-  makeRoot,
+  makeLogDir,
   someStates,
 } from '../../support/kafka/broker-states.ts'
 import { nodeSettings } from '../../support/kafka/node-settings.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /**
  * What test/support/kafka/broker-states.ts says of a log directory is what a real Kafka does with it: whole brokers, started one after
@@ -26,10 +26,10 @@ afterAll(() => brokers.close())
 test.each(someStates(BROKER_STATES, runs))(
   'Kafka starts, or does not, as expected: $name',
   async ({ change, dirs = [''], starts }: BrokerState) => {
-    const root = join(temporaryFolder(), 'data')
-    makeRoot(root)
-    change(root)
-    const props = await nodeSettings(dirs.map((dir) => root + dir))
+    const logDir = join(temporaryDir(), 'data')
+    makeLogDir(logDir)
+    change(logDir)
+    const props = await nodeSettings(dirs.map((dir) => logDir + dir))
     const answer = await brokers.ask({ cmd: 'start', props, timeoutMs: START_MS })
     expect(answer['started'], String(answer['reason'])).toBe(starts)
   },

@@ -22,10 +22,10 @@ afterAll(() => oracle.close())
 
 describe.each(PARTITIONS)('$path', ({ path }) => {
   it('is read by Kafka as expected/ has it', async () => {
-    const folder = copyFixture(path) // to read a file, Kafka opens it for writing
+    const dir = copyFixture(path) // to read a file, Kafka opens it for writing
     const counts = new Map<string, number>()
-    for (const name of readdirSync(folder).filter((file) => file.endsWith('.log'))) {
-      const { batches } = await oracle.ask({ cmd: 'parse', file: join(folder, name) })
+    for (const name of readdirSync(dir).filter((file) => file.endsWith('.log'))) {
+      const { batches } = await oracle.ask({ cmd: 'parse', file: join(dir, name) })
       const expected = expectedBatches(path).filter((batch) => batch.segment === name)
       const found = batches as Record<string, unknown>[]
       counts.set(name, found.length)
@@ -51,7 +51,7 @@ describe.each(PARTITIONS)('$path', ({ path }) => {
   })
 
   it('is dumped by Kafka as dump --kafka-version prints it, and expected/ has it of 4.1.0', async () => {
-    const folder = copyFixture(path)
+    const dir = copyFixture(path)
     const decoder = /__(\w+)-0$/.exec(path)?.[1]
     const flags =
       decoder === undefined
@@ -69,12 +69,12 @@ describe.each(PARTITIONS)('$path', ({ path }) => {
         : []
       const { output } = await oracle.ask({
         cmd: 'dump',
-        args: ['--files', join(folder, name), ...logFlags],
+        args: ['--files', join(dir, name), ...logFlags],
       })
       const options = ['--format', 'kafka', '--print-data-log', '--kafka-version', JUDGE]
-      const { stdout } = await runCommand(Dump, [join(folder, name), ...options])
+      const { stdout } = await runCommand(Dump, [join(dir, name), ...options])
       expect(stdout.split('\n')).toEqual(String(output).split('\n'))
-      if (JUDGE === '4.1.0') expect(String(output).replaceAll(`${folder}/`, '')).toBe(text)
+      if (JUDGE === '4.1.0') expect(String(output).replaceAll(`${dir}/`, '')).toBe(text)
     }
   })
 })

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { libsFolder, PROTOCOL_RELEASE, readSchemas } from '../../../scripts/protocol/jars.ts'
+import { libsDir, PROTOCOL_RELEASE, readSchemas } from '../../../scripts/protocol/jars.ts'
 import type { Schema } from '../../../scripts/protocol/schema.ts'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import { ERROR_CODES, RETRIABLE_ERRORS } from '../../../src/base/error-codes.ts'
@@ -19,7 +19,7 @@ const ROUNDS = 3
 
 let kafka: KafkaOracle
 let messages: Awaited<ReturnType<typeof protocolMessages>>
-const { all, selected } = readSchemas(libsFolder())
+const { all, selected } = readSchemas(libsDir())
 
 beforeAll(async () => {
   kafka = await KafkaOracle.start('ProtocolJson', PROTOCOL_RELEASE)

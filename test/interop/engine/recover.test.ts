@@ -18,7 +18,7 @@ import type { RepairOptions } from '../../../src/operations/repair/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { partitionFixture, RECOVERY_NOW } from '../../support/fixtures.ts'
 import { applyHarm, fraction, harm } from '../../support/folders/harm.ts'
-import { folderBytes, restored } from '../../support/folders/repaired.ts'
+import { dirBytes, restored } from '../../support/folders/repaired.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { KAFKA_VERSION } from './differential/engine.ts'
 
@@ -58,14 +58,14 @@ type Input = typeof campaign extends fc.Arbitrary<infer T> ? T : never
 
 /** The first segment is gone, and the log starts below the second. Only a tiered log keeps the snapshot at that base offset. */
 const examples = [false, true].flatMap((isTiered) =>
-  [false, true].map((inRoot): [Input] => [
+  [false, true].map((inLogDir): [Input] => [
     {
       path: 'broker-4.1.0/orders-none-0',
       harms: [
         { kind: 'remove', suffix: '.log', file: 0, at: 0, bytes: 1, bit: 0, leftover: '.swap' },
       ],
       recoverFrom: 0,
-      inRoot,
+      inRoot: inLogDir,
       logStart: 400,
       isTiered,
     },
@@ -88,7 +88,7 @@ function lastOffsetOf(dir: string): number {
  */
 function giveUpLosses(dir: string, config: Record<string, string>): void {
   const logs = (): unknown =>
-    Object.entries(folderBytes(dir)).filter(([name, bytes]) => name.endsWith('.log') && bytes)
+    Object.entries(dirBytes(dir)).filter(([name, bytes]) => name.endsWith('.log') && bytes)
   const before = logs()
   new WriterLosses({ dir, fs: diskFileSystem }, config).giveUp(diskFileSystem)
   expect(logs()).toEqual(before)
@@ -96,24 +96,24 @@ function giveUpLosses(dir: string, config: Record<string, string>): void {
 
 const refused: Record<string, number> = {}
 
-async function compare(root: string, input: Input): Promise<void> {
-  const { path, harms, inRoot } = input
+async function compare(logDir: string, input: Input): Promise<void> {
+  const { path, harms, inRoot: inLogDir } = input
   const name = basename(path)
-  const ours = join(root, 'kafkats', name)
-  const theirs = join(root, 'kafka', name)
+  const ours = join(logDir, 'kafkats', name)
+  const theirs = join(logDir, 'kafka', name)
   cpSync(partitionFixture(path).folder, ours, { recursive: true, preserveTimestamps: true })
   for (const each of harms) applyHarm(ours, each)
   const recoveryPoint = BigInt(Math.floor(input.recoverFrom * lastOffsetOf(ours)))
-  const logStartOffset = inRoot ? BigInt(input.logStart) : 0n
-  if (inRoot) {
+  const logStartOffset = inLogDir ? BigInt(input.logStart) : 0n
+  if (inLogDir) {
     const at = name.lastIndexOf('-')
     const line = (offset: bigint): string =>
       `0\n1\n${name.slice(0, at)} ${name.slice(at + 1)} ${offset}\n`
-    mkdirSync(join(root, 'kafkats'), { recursive: true })
-    writeFileSync(join(root, 'kafkats', 'recovery-point-offset-checkpoint'), line(recoveryPoint))
-    writeFileSync(join(root, 'kafkats', 'log-start-offset-checkpoint'), line(logStartOffset))
+    mkdirSync(join(logDir, 'kafkats'), { recursive: true })
+    writeFileSync(join(logDir, 'kafkats', 'recovery-point-offset-checkpoint'), line(recoveryPoint))
+    writeFileSync(join(logDir, 'kafkats', 'log-start-offset-checkpoint'), line(logStartOffset))
   }
-  const before = folderBytes(ours)
+  const before = dirBytes(ours)
   const config = { ...configOf(path), 'remote.storage.enable': String(input.isTiered) }
   cpSync(dirname(ours), dirname(theirs), { recursive: true, preserveTimestamps: true })
   giveUpLosses(theirs, config)
@@ -137,13 +137,13 @@ async function compare(root: string, input: Input): Promise<void> {
     acceptLoss: true,
     kafkaVersion: KAFKA_VERSION,
   }
-  const target = { dir: ours, shown: ours }
+  const target = { dir: ours, displayPath: ours }
   const recover = (dryRun: boolean): unknown => {
     try {
       return recoverPartition(target, {
         ...options,
         dryRun,
-        ...(inRoot ? {} : { recoveryPoint }),
+        ...(inLogDir ? {} : { recoveryPoint }),
       })
     } catch (error) {
       if (!(error instanceof RepairRefusedError)) throw error
@@ -151,7 +151,7 @@ async function compare(root: string, input: Input): Promise<void> {
     }
   }
   const foretold = recover(true)
-  expect(folderBytes(ours), 'a dry run touches nothing').toEqual(before)
+  expect(dirBytes(ours), 'a dry run touches nothing').toEqual(before)
   const done = recover(false)
   if (done instanceof Error || !answer.ok) {
     refused[answer.error ?? 'none'] = (refused[answer.error ?? 'none'] ?? 0) + 1
@@ -160,12 +160,12 @@ async function compare(root: string, input: Input): Promise<void> {
       `Kafka: ${answer.message ?? 'loaded it'}; ours: ${done instanceof Error ? done.message : 'loaded it'}`,
     ).toEqual({ refused: !answer.ok })
     expect(foretold).toBeInstanceOf(RepairRefusedError)
-    expect(folderBytes(ours), 'a refusal changes nothing').toEqual(before)
+    expect(dirBytes(ours), 'a refusal changes nothing').toEqual(before)
     expect(readdirSync(ours).some((each) => statSync(join(ours, each)).isDirectory())).toBe(false)
     return
   }
-  const after = folderBytes(ours)
-  expect(after).toEqual(folderBytes(theirs))
+  const after = dirBytes(ours)
+  expect(after).toEqual(dirBytes(theirs))
   const result = done as ReturnType<typeof recoverPartition>
   expect({ ...(foretold as object), dryRun: 0, backup: 0 }).toEqual({
     ...result,
@@ -180,11 +180,11 @@ test(
   async () => {
     await fc.assert(
       fc.property(campaign, async (input) => {
-        const root = mkdtempSync(join(tmpdir(), 'kafkats-recover-'))
+        const logDir = mkdtempSync(join(tmpdir(), 'kafkats-recover-'))
         try {
-          await compare(root, input)
+          await compare(logDir, input)
         } finally {
-          rmSync(root, { recursive: true, force: true })
+          rmSync(logDir, { recursive: true, force: true })
         }
       }),
       { numRuns: runs, examples, seed, endOnFailure: process.env['SHRINK'] === undefined },

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { SEED } from '../../support/part.ts'
@@ -18,17 +18,23 @@ let kafka: KafkaBroker
 let clients: KafkaOracle
 
 beforeAll(async () => {
-  for (const seed of SEEDS) sequences.push(await Sequence.run(temporaryFolder(), seed))
-  const root = join(temporaryFolder(), 'data')
-  await succeeds(Adopt, ...sequences.map(({ dir }) => dir), '--into', root, '--release-version=4.0')
+  for (const seed of SEEDS) sequences.push(await Sequence.run(temporaryDir(), seed))
+  const logDir = join(temporaryDir(), 'data')
+  await succeeds(
+    Adopt,
+    ...sequences.map(({ dir }) => dir),
+    '--into',
+    logDir,
+    '--release-version=4.0',
+  )
   // The adoption only registers the topics. Kafka gets the files as the last command has left them.
   for (const { dir } of sequences) {
-    const to = join(root, basename(dir))
+    const to = join(logDir, basename(dir))
     const filter = (path: string): boolean => !path.endsWith('partition.metadata')
     for (const name of readdirSync(to).filter(filter)) rmSync(join(to, name))
     cpSync(dir, to, { recursive: true, preserveTimestamps: true, filter })
   }
-  kafka = await KafkaBroker.over(temporaryFolder(), root)
+  kafka = await KafkaBroker.over(temporaryDir(), logDir)
   clients = await KafkaOracle.start('KafkaClients')
   await kafka.start()
 }, 500_000)

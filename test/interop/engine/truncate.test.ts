@@ -9,7 +9,7 @@ import type { RepairResult } from '../../../src/operations/repair/result.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { knownEpochs } from '../../../src/storage/index.ts'
 import { partitionFixture, PARTITIONS, RECOVERY_NOW } from '../../support/fixtures.ts'
-import { folderBytes, restored } from '../../support/folders/repaired.ts'
+import { dirBytes, restored } from '../../support/folders/repaired.ts'
 import { int64, KafkaOracle } from '../../support/kafka/oracle.ts'
 import { KAFKA_VERSION } from './differential/engine.ts'
 
@@ -55,15 +55,15 @@ function configOf(path: string): Record<string, string> {
 let cut = 0
 
 async function compare(
-  root: string,
+  logDir: string,
   { path, kind, at, epoch }: typeof input extends fc.Arbitrary<infer T> ? T : never,
 ): Promise<void> {
   const name = basename(path)
-  const ours = join(root, 'kafkats', name)
-  const theirs = join(root, 'kafka', name)
+  const ours = join(logDir, 'kafkats', name)
+  const theirs = join(logDir, 'kafka', name)
   cpSync(partitionFixture(path).folder, ours, { recursive: true, preserveTimestamps: true })
   cpSync(ours, theirs, { recursive: true, preserveTimestamps: true })
-  const before = folderBytes(ours)
+  const before = dirBytes(ours)
   const config = configOf(path)
   const opened = await oracle.ask({
     cmd: 'open',
@@ -77,7 +77,7 @@ async function compare(
   const goal: TruncateGoal = kind === 'to-epoch' ? { kind, epoch } : { kind, offset }
   const truncate = (dryRun: boolean): RepairResult | undefined => {
     try {
-      return truncatePartition({ dir: ours, shown: ours }, goal, {
+      return truncatePartition({ dir: ours, displayPath: ours }, goal, {
         fs: diskFileSystem,
         config,
         now: RECOVERY_NOW,
@@ -93,7 +93,7 @@ async function compare(
     }
   }
   const foretold = truncate(true)
-  expect(folderBytes(ours), 'a dry run touches nothing').toEqual(before)
+  expect(dirBytes(ours), 'a dry run touches nothing').toEqual(before)
   let isKnown = true
   // A broker that has run for a while has read its time indexes, and has begun its epoch even without a record.
   if (kind !== 'before-offset') await oracle.ask({ cmd: 'offsetForTimestamp', timestamp: -3n })
@@ -124,18 +124,18 @@ async function compare(
   const done = truncate(false)
   expect(done !== undefined).toBe(isKnown)
   if (done === undefined) {
-    expect(folderBytes(ours), 'a refusal changes nothing').toEqual(before)
+    expect(dirBytes(ours), 'a refusal changes nothing').toEqual(before)
     return
   }
   if (done.filesChanged.length === 0) {
-    expect(folderBytes(ours), 'with nothing to remove, nothing changes').toEqual(before)
+    expect(dirBytes(ours), 'with nothing to remove, nothing changes').toEqual(before)
     // The cleanup that Kafka did when it opened its copy is left to the next start.
     for (const dir of [ours, theirs]) {
       await oracle.ask({ cmd: 'open', dir, config, cleanShutdown: true, now: RECOVERY_NOW })
       await oracle.ask({ cmd: 'close' })
     }
   }
-  expect(folderBytes(ours)).toEqual(folderBytes(theirs))
+  expect(dirBytes(ours)).toEqual(dirBytes(theirs))
   expect({ ...foretold, dryRun: 0, backup: 0 }).toEqual({ ...done, dryRun: 0, backup: 0 })
   if (done.bytesRemoved > 0) {
     cut++
@@ -149,11 +149,11 @@ test(
   async () => {
     await fc.assert(
       fc.property(input, async (each) => {
-        const root = mkdtempSync(join(tmpdir(), 'kafkats-truncate-'))
+        const logDir = mkdtempSync(join(tmpdir(), 'kafkats-truncate-'))
         try {
-          await compare(root, each)
+          await compare(logDir, each)
         } finally {
-          rmSync(root, { recursive: true, force: true })
+          rmSync(logDir, { recursive: true, force: true })
         }
       }),
       { numRuns: runs, seed, endOnFailure: process.env['SHRINK'] === undefined },
@@ -168,12 +168,12 @@ test.each([1010n, 1111n])(
   'a log cut to %i, with a start of 1110 before, is as empty as the next start of Kafka makes it',
   async (offset) => {
     const path = 'broker-4.1.0/orders-none-0'
-    const root = mkdtempSync(join(tmpdir(), 'kafkats-truncate-'))
-    const [ours, theirs] = [join(root, 'kafkats/orders-0'), join(root, 'kafka/orders-0')]
+    const logDir = mkdtempSync(join(tmpdir(), 'kafkats-truncate-'))
+    const [ours, theirs] = [join(logDir, 'kafkats/orders-0'), join(logDir, 'kafka/orders-0')]
     for (const dir of [ours, theirs]) {
       cpSync(partitionFixture(path).folder, dir, { recursive: true, preserveTimestamps: true })
     }
-    const checkpoint = join(root, 'kafkats/log-start-offset-checkpoint')
+    const checkpoint = join(logDir, 'kafkats/log-start-offset-checkpoint')
     writeFileSync(checkpoint, '0\n1\norders 0 1110\n')
     const config = configOf(path)
     const open = { cmd: 'open', dir: theirs, config, cleanShutdown: true, now: RECOVERY_NOW }
@@ -183,7 +183,7 @@ test.each([1010n, 1111n])(
     const again = await oracle.ask({ ...open, logStartOffset })
     await oracle.ask({ cmd: 'close' })
     const done = truncatePartition(
-      { dir: ours, shown: ours },
+      { dir: ours, displayPath: ours },
       { kind: 'to-offset', offset },
       {
         fs: diskFileSystem,
@@ -199,7 +199,7 @@ test.each([1010n, 1111n])(
     expect(done.logEndOffset).toBe(int64(again['logEndOffset']))
     // A start also writes a snapshot of no producers.
     rmSync(join(theirs, `${String(done.logEndOffset).padStart(20, '0')}.snapshot`))
-    expect(folderBytes(ours)).toEqual(folderBytes(theirs))
-    rmSync(root, { recursive: true, force: true })
+    expect(dirBytes(ours)).toEqual(dirBytes(theirs))
+    rmSync(logDir, { recursive: true, force: true })
   },
 )

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { classPath, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 // The tools that ship with Kafka, step by step the same against Kafka's broker and kafkats: what they print is the same.
 // A topic's ids, addresses, directories and sizes of disks are not, and are masked.
@@ -15,9 +15,9 @@ let broker: Broker
 let servers: readonly { readonly bootstrap: string; readonly folder: string }[]
 
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder())
+  kafka = await KafkaBroker.format(temporaryDir())
   await kafka.start()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   broker = await startBroker({ dir, port: 0, releaseVersion: JUDGE_VERSION })
   const own = `127.0.0.1:${broker.address.port}`
   servers = [
@@ -34,7 +34,7 @@ afterAll(async () => {
 /** Exit code and output of a tool, with what differs by its nature masked. */
 async function run(
   main: string,
-  { bootstrap, folder }: (typeof servers)[number],
+  { bootstrap, folder: dir }: (typeof servers)[number],
   args: readonly string[],
 ): Promise<{ readonly code: unknown; readonly lines: readonly string[] }> {
   const options = ['-XX:TieredStopAtLevel=1', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error']
@@ -43,7 +43,7 @@ async function run(
     execFile('java', [...command, ...args], { timeout: 60_000 }, (error, stdout, stderr) => {
       const text = `${stdout}\n${stderr}`
         .replaceAll(bootstrap, 'ADDRESS')
-        .replaceAll(folder, 'DIR')
+        .replaceAll(dir, 'DIR')
         .replace(/\bid: \d+ rack/g, 'id: N rack')
         .replace(/TopicId: [\w-]{22}/g, 'TopicId: ID')
         .replace(/(Cluster ID: ).*/g, '$1ID')
@@ -101,7 +101,7 @@ test('kafka-configs: topics and brokers', async () => {
 }, 240_000)
 
 test('records, offsets, disks, clusters and transactions', async () => {
-  const file = join(temporaryFolder(), 'delete.json')
+  const file = join(temporaryDir(), 'delete.json')
   const partitions = [{ topic: 'orders', partition: 0, offset: 0 }]
   writeFileSync(file, JSON.stringify({ partitions, version: 1 }))
   const deleted = await both(

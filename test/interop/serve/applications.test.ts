@@ -8,7 +8,7 @@ import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { committedIn, type CommittedRecord } from '../../support/committed.ts'
 import { freePort } from '../../support/kafka/free-port.ts'
 import { applicationsPath } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 /** Kafka Streams, Kafka Connect and Flink with exactly-once, killed in the middle of their work. */
@@ -70,7 +70,7 @@ async function sender(
 const WORDS = ['pear', 'plum', 'fig', 'quince', 'lemon', 'cherry', 'apple']
 
 it('Kafka Streams counts each record once', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await serve(dir, { lines: { partitions: 2 }, counts: { partitions: 2 } })
   const bootstrap = `127.0.0.1:${broker.address.port}`
   const send = await sender(bootstrap, 'lines')
@@ -78,7 +78,7 @@ it('Kafka Streams counts each record once', async () => {
   const counts = (): CommittedRecord[] =>
     [0, 1].flatMap((partition) => committedIn(join(dir, `counts-${partition}`)))
 
-  const state = temporaryFolder()
+  const state = temporaryDir()
   const first = new Program(applications, 'Counts', bootstrap, state, 'classic')
   await send(words)
   await expect.poll(() => counts().length, SOON).toBe(700)
@@ -100,10 +100,10 @@ it('Kafka Streams counts each record once', async () => {
 })
 
 it('Kafka Connect copies each line of a file once', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await serve(dir, { copied: { partitions: 1 } })
-  const folder = temporaryFolder()
-  const [input, output] = [join(folder, 'input'), join(folder, 'output')]
+  const directory = temporaryDir()
+  const [input, output] = [join(directory, 'input'), join(directory, 'output')]
   const rest = await freePort()
   const settings: Record<string, string | number> = {
     'bootstrap.servers': `127.0.0.1:${broker.address.port}`,
@@ -122,7 +122,7 @@ it('Kafka Connect copies each line of a file once', async () => {
     settings[`${name}.storage.replication.factor`] = 1
     if (name !== 'config') settings[`${name}.storage.partitions`] = 1
   }
-  const properties = join(folder, 'worker.properties')
+  const properties = join(directory, 'worker.properties')
   const text = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`)
   writeFileSync(properties, text.join(''))
   const lines = Array.from({ length: 300 }, (_, i) => `line ${i}`)
@@ -172,7 +172,7 @@ it('Kafka Connect copies each line of a file once', async () => {
 })
 
 it.each(['INCREMENTING', 'POOLING'])('Flink copies each record once: %s', async (naming) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await serve(dir, { orders: { partitions: 2 }, copied: { partitions: 2 } })
   const bootstrap = `127.0.0.1:${broker.address.port}`
   const orders = Array.from({ length: 900 }, (_, i) => `order ${String(i).padStart(3, '0')}`)
@@ -182,7 +182,7 @@ it.each(['INCREMENTING', 'POOLING'])('Flink copies each record once: %s', async 
       .flatMap((partition) => committedIn(join(dir, `copied-${partition}`)))
       .map(({ value }) => value)
 
-  const checkpoints = temporaryFolder()
+  const checkpoints = temporaryDir()
   const first = new Program(flink, 'FlinkCopier', bootstrap, checkpoints, naming)
   await send(orders.slice(0, 300))
   await expect.poll(() => copied().length, SOON).toBe(300)

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { CLIENTS } from '../clients/index.ts'
 import type { MatrixClient, MatrixRecord, Member, ReadRecord } from '../clients/matrix-client.ts'
 
@@ -42,7 +42,7 @@ async function serve(): Promise<void> {
 }
 
 beforeEach(async () => {
-  dir = temporaryFolder()
+  dir = temporaryDir()
   await serve()
 })
 afterEach(() => broker.close())

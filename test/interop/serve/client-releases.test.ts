@@ -8,7 +8,7 @@ import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { compiledFor } from '../../support/kafka/compiled.ts'
 import { javaOptions } from '../../support/kafka/node.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /**
  * Clients and tools of several releases, each with the same 170 calls to a real Kafka and to kafkats. `CLIENT_RELEASES=3.7.0` names others.
@@ -30,15 +30,15 @@ const DIFFERENT: Readonly<Record<string, RegExp>> = {
   'list offsets, earliestPendingUpload': /offset=-1/,
 }
 
-const folder = temporaryFolder()
+const dir = temporaryDir()
 let kafka: KafkaBroker
 let broker: Broker
 
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder(), {
+  kafka = await KafkaBroker.format(temporaryDir(), {
     settings: ['group.initial.rebalance.delay.ms=0'],
   })
-  const dir = join(temporaryFolder(), 'data')
+  const dir = join(temporaryDir(), 'data')
   cpSync(kafka.root, dir, { recursive: true })
   await kafka.start()
   broker = await startBroker({
@@ -62,7 +62,7 @@ interface Answers {
 }
 
 async function answersOf(release: string): Promise<ReadonlyMap<string, Answers>> {
-  const path = await compiledFor(release, [PROGRAM], join(folder, `classes-${release}`))
+  const path = await compiledFor(release, [PROGRAM], join(dir, `classes-${release}`))
   const sides = [
     ...[kafka.bootstrap, kafka.root],
     ...[`127.0.0.1:${broker.address.port}`, broker.logs.root],

@@ -7,7 +7,7 @@ import ReadCommand from '../../../src/commands/read.ts'
 import { expectedBatches } from '../../support/expected.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { CLIENTS } from '../clients/index.ts'
 import type {
   Acks,
@@ -64,7 +64,7 @@ function asRead(by: MatrixClient, records: readonly ReadRecord[]): ReadRecord[] 
 }
 
 describe('what one client writes', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const topics = NAMES.flatMap((name) => COMPRESSION_TYPES.map((codec) => `${name}-${codec}`))
   /** What was written, by topic, with the offsets it must have. */
   const written = new Map<string, ReadRecord[]>()
@@ -287,7 +287,7 @@ describe('what a real Kafka has written, served without writing', () => {
   let bootstrap: string
 
   beforeAll(async () => {
-    const dir = join(temporaryFolder(), 'root')
+    const dir = join(temporaryDir(), 'root')
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true })
     broker = await startBroker({
       dir,
@@ -368,7 +368,7 @@ describe('message formats 0 and 1, served without writing', () => {
   let bootstrap: string
 
   beforeAll(async () => {
-    const dir = join(temporaryFolder(), 'root')
+    const dir = join(temporaryDir(), 'root')
     cpSync(join(FIXTURES, 'legacy'), dir, { recursive: true })
     broker = await startBroker({
       dir,

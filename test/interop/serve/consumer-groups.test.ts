@@ -10,7 +10,7 @@ import {
   KafkaOracle,
   type OracleAnswer,
 } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Java's consumers with `group.protocol=consumer` against kafkats, and a real Kafka that takes their groups over. */
 const PARTITIONS = 6
@@ -19,8 +19,8 @@ const WAIT = { timeout: 40_000, interval: 100 }
 const RANGE = 'org.apache.kafka.clients.consumer.RangeAssignor'
 const CONSUMER = { protocol: 'consumer', topic: 'orders' }
 
-const folder = temporaryFolder()
-const dir = join(folder, 'data')
+const directory = temporaryDir()
+const dir = join(directory, 'data')
 let broker: Broker
 let port = 0
 let bootstrap = ''
@@ -158,7 +158,7 @@ test('a real Kafka on the directory continues with a group whose members are the
   const before = await read()
   await broker.close()
 
-  const kafka = await KafkaBroker.over(join(folder, 'kafka'), dir, undefined, { port })
+  const kafka = await KafkaBroker.over(join(directory, 'kafka'), dir, undefined, { port })
   try {
     await kafka.start()
     await expect.poll(() => ask('describe', { group }), WAIT).toEqual(described)

@@ -9,7 +9,7 @@ import { JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { shareGroupRecords } from '../../support/server/other-groups.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { expireOffsets } from '../../support/whole-steps.ts'
 
 /** A broker whose coordinators are loaded, with a topic `orders`. */
@@ -37,10 +37,10 @@ async function prepared(port: number): Promise<RawClient> {
 /** `WRITE_FIXTURES=1` records what Kafka 4.1.0 answers. */
 it('coordinators refuse what those of Kafka refuse, with the same errors', async () => {
   const settings = ['group.initial.rebalance.delay.ms=0']
-  const kafka = await KafkaBroker.format(temporaryFolder(), { settings })
+  const kafka = await KafkaBroker.format(temporaryDir(), { settings })
   await kafka.start()
   const broker = await startBroker({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     releaseVersion: JUDGE_VERSION,
   })
@@ -63,7 +63,7 @@ it('coordinators refuse what those of Kafka refuse, with the same errors', async
 })
 
 it('Kafka loads a partition from which share groups were deleted', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const options = {
     dir,
     port: 0,
@@ -82,7 +82,7 @@ it('Kafka loads a partition from which share groups were deleted', async () => {
   expireOffsets(second.services.groups)
   await second.close()
   expect(deleted).toMatchObject({ results: [{ errorCode: 0 }, { errorCode: 0 }] })
-  const kafka = await KafkaBroker.over(temporaryFolder(), dir)
+  const kafka = await KafkaBroker.over(temporaryDir(), dir)
   await kafka.start()
   try {
     const client = await prepared(Number(kafka.bootstrap.split(':')[1]))

@@ -10,7 +10,7 @@ import { JUDGE } from '../../support/kafka/oracle.ts'
 import { callJson, type Json, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { EVERY_API } from '../../support/server/every-api.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same directory is asked the same. */
 
@@ -43,10 +43,10 @@ let broker: Broker
 const ports: number[] = []
 
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder(), {
+  kafka = await KafkaBroker.format(temporaryDir(), {
     settings: ['group.initial.rebalance.delay.ms=0'],
   })
-  const dir = join(temporaryFolder(), 'data')
+  const dir = join(temporaryDir(), 'data')
   cpSync(kafka.root, dir, { recursive: true })
   await kafka.start()
   broker = await startBroker({

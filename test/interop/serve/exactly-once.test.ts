@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { findCopiers } from '../clients/copiers.ts'
 import { ExactlyOnceCampaign } from './exactly-once/campaign.ts'
 
@@ -10,7 +10,7 @@ it('copies made in transactions have each record once after clients and broker w
   const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000)
   const lines = [`SEED=${seed}`]
   const tell = (line: string): void => void lines.push(line)
-  const campaign = { dir: join(temporaryFolder(), 'root'), rounds: 2, random: randomNumbers(seed) }
+  const campaign = { dir: join(temporaryDir(), 'root'), rounds: 2, random: randomNumbers(seed) }
   const { records, kills } = await ExactlyOnceCampaign.run({ ...campaign, tell }).catch(
     (error: unknown) => {
       throw new Error(lines.join('\n'), { cause: error })

@@ -9,7 +9,7 @@ import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.t
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
 import type { GroupEvent } from '../../../src/server/groups/log.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jarPath, JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { assignmentOf, classicPair, JOINING, TOPIC } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
@@ -110,7 +110,7 @@ it('the group coordinator of Kafka loads whatever ours has written', async () =>
       numRuns: 1000,
     })
   ).flatMap((choices) => logsOf(choices as Iterator<number, number>))
-  const file = join(temporaryFolder(), 'logs')
+  const file = join(temporaryDir(), 'logs')
   writeFileSync(file, `${logs.join('\n')}\n`)
   const program = join(import.meta.dirname, 'GroupReplays.java')
   const options = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=off', '-cp', await jarPath(JUDGE)]

@@ -10,7 +10,7 @@ import {
   KafkaOracle,
   type OracleAnswer,
 } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Groups of Java's consumers against kafkats: rebalances, commits, static members, tools, and a real Kafka afterwards. */
 const ASSIGNORS = {
@@ -25,8 +25,8 @@ const PARTITIONS = 6
 const ALL = Array.from({ length: PARTITIONS }, (_, i) => `orders-${i}`)
 const WAIT = { timeout: 40_000, interval: 100 }
 
-const folder = temporaryFolder()
-const dir = join(folder, 'data')
+const directory = temporaryDir()
+const dir = join(directory, 'data')
 let broker: Broker
 let port = 0
 let bootstrap = ''
@@ -243,7 +243,7 @@ test('a real Kafka on the directory continues with the groups, and kafkats with 
   const listed = (await ask('list'))['groups']
   await broker.close()
 
-  const kafka = await KafkaBroker.over(join(folder, 'kafka'), dir)
+  const kafka = await KafkaBroker.over(join(directory, 'kafka'), dir)
   try {
     await kafka.start()
     bootstrap = kafka.bootstrap

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import { type Broker, failNext } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { jarPath } from '../../support/kafka/oracle.ts'
 import { connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 import {
@@ -95,7 +95,7 @@ test("an error stands where Kafka's own error response has it", async () => {
   const requests = FAILABLE_APIS.flatMap((api) =>
     Array.from(goldenRequests(api), ([version, base64]) => ({ api, version, base64 })),
   ).filter(({ api, version }) => version < (DEEPER_FROM[api] ?? Infinity))
-  const file = join(temporaryFolder(), 'requests')
+  const file = join(temporaryDir(), 'requests')
   const lines = requests.map(({ api, version, base64 }) => `${APIS[api].key} ${version} ${base64}`)
   writeFileSync(file, lines.join('\n'))
   const [broker, responses] = [await served(), await java('responses', file)]

@@ -5,8 +5,8 @@ import { readMetadataRecord } from '../../support/one-record.ts'
 import { diskFileSystem, Log, segmentBases } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION, KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
-import { ServedFolder, type ServedTopic } from '../../support/server/served-folder.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { ServedDir, type ServedTopic } from '../../support/server/served-folder.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** A topic as every broker has to report it. */
 interface Told {
@@ -78,8 +78,8 @@ function told(topics: Readonly<Record<string, ServedTopic>>): Record<string, Tol
   )
 }
 
-async function serve(...args: Parameters<typeof ServedFolder.start>): Promise<ServedFolder> {
-  const served = await ServedFolder.start(...args)
+async function serve(...args: Parameters<typeof ServedDir.start>): Promise<ServedDir> {
+  const served = await ServedDir.start(...args)
   running.push(served)
   return served
 }
@@ -92,21 +92,21 @@ async function startKafka(broker: KafkaBroker): Promise<Record<string, Told>> {
   return toldByKafka(broker.bootstrap)
 }
 
-function expectNothingAside(root: string): void {
+function expectNothingAside(logDir: string): void {
   expect(
-    readdirSync(root).filter((name) => /-(?:stray|delete)$/.test(name) && !name.includes('gone')),
+    readdirSync(logDir).filter((name) => /-(?:stray|delete)$/.test(name) && !name.includes('gone')),
   ).toEqual([])
 }
 
-function quorumEpoch(root: string): number {
-  const text = readFileSync(join(root, '__cluster_metadata-0', 'quorum-state'), 'utf8')
+function quorumEpoch(logDir: string): number {
+  const text = readFileSync(join(logDir, '__cluster_metadata-0', 'quorum-state'), 'utf8')
   return (JSON.parse(text) as { leaderEpoch: number }).leaderEpoch
 }
 
 /** Every state that changes of partitions have set after the last start of kafkats; 0 if they set none. */
-function recoveryStates(root: string): Set<number> {
+function recoveryStates(logDir: string): Set<number> {
   const states = new Set<number>()
-  const log = Log.open(join(root, '__cluster_metadata-0'), { readOnly: true })
+  const log = Log.open(join(logDir, '__cluster_metadata-0'), { readOnly: true })
   const start = log.leaderEpochs.entries.at(-1)?.startOffset ?? 0n
   for (const batch of log.batches({ startOffset: start })) {
     if (batch.isControl) continue
@@ -126,9 +126,9 @@ test.each<[Stop, Stop]>([
 ])(
   'a directory of kafkats: %s, then a real broker: %s, then kafkats again',
   async (first, second) => {
-    const folder = temporaryFolder()
-    const root = join(folder, 'data')
-    const served = await serve(root, JUDGE_VERSION)
+    const dir = temporaryDir()
+    const logDir = join(dir, 'data')
+    const served = await serve(logDir, JUDGE_VERSION)
     const configs = { 'segment.bytes': '1048576', 'cleanup.policy': 'compact,delete' }
     await served.ask({ cmd: 'create', topic: 'orders', partitions: 3, config: configs })
     await served.ask({ cmd: 'create', topic: 'plain' })
@@ -138,14 +138,14 @@ test.each<[Stop, Stop]>([
     await send(served.bootstrap, 'plain', ['c'])
     const before = await served.topics()
     await served[first]()
-    const epoch = quorumEpoch(root)
+    const epoch = quorumEpoch(logDir)
 
-    const kafka = await KafkaBroker.over(join(folder, 'kafka'), root)
+    const kafka = await KafkaBroker.over(join(dir, 'kafka'), logDir)
     expect(await startKafka(kafka)).toEqual(told(before))
-    expect(quorumEpoch(root)).toBe(epoch + 1)
+    expect(quorumEpoch(logDir)).toBe(epoch + 1)
     // A controller that took the stop for a crash elects without an ISR, and records it for each partition.
-    expect(recoveryStates(root)).toEqual(new Set([first === 'stop' ? 0 : 1]))
-    expectNothingAside(root)
+    expect(recoveryStates(logDir)).toEqual(new Set([first === 'stop' ? 0 : 1]))
+    expectNothingAside(logDir)
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a', 'b'])
     expect(await consume(kafka.bootstrap, 'plain')).toEqual(['c'])
     await ask(kafka.bootstrap, {
@@ -166,14 +166,14 @@ test.each<[Stop, Stop]>([
     expect(Object.keys(changed).sort()).toEqual(['of-kafka', 'orders', 'plain'])
     await kafka[second]()
 
-    const again = await serve(root)
+    const again = await serve(logDir)
     const after = await again.topics()
     expect(told(after)).toEqual(changed)
     expect(after['orders']?.configs).toEqual({ 'cleanup.policy': 'delete' })
     for (const [i, old] of (before['orders']?.epochs ?? []).entries()) {
       expect(after['orders']?.epochs[i]).toBeGreaterThan(old)
     }
-    expectNothingAside(root)
+    expectNothingAside(logDir)
     expect(await consume(again.bootstrap, 'orders')).toEqual(['a', 'b', 'd'])
     await send(again.bootstrap, 'of-kafka', ['f'])
     expect(await consume(again.bootstrap, 'of-kafka')).toEqual(['e', 'f'])
@@ -192,8 +192,8 @@ test.each<[Stop, Stop]>([
 ])(
   'a directory of a real broker: %s, then kafkats: %s, then the broker again',
   async (first, second) => {
-    const kafka = await KafkaBroker.format(temporaryFolder())
-    const { root } = kafka
+    const kafka = await KafkaBroker.format(temporaryDir())
+    const { root: logDir } = kafka
     expect(await startKafka(kafka)).toEqual({})
     const config = { 'segment.bytes': '1048576', 'min.cleanable.dirty.ratio': '0.1' }
     await ask(kafka.bootstrap, { cmd: 'createTopic', topic: 'orders', partitions: 2, config })
@@ -201,11 +201,11 @@ test.each<[Stop, Stop]>([
     await send(kafka.bootstrap, 'orders', ['a'])
     const before = await toldByKafka(kafka.bootstrap)
     await kafka[first]()
-    const epoch = quorumEpoch(root)
+    const epoch = quorumEpoch(logDir)
 
-    const served = await serve(root)
+    const served = await serve(logDir)
     expect(told(await served.topics())).toEqual(before)
-    expect(quorumEpoch(root)).toBe(epoch + 1)
+    expect(quorumEpoch(logDir)).toBe(epoch + 1)
     expect(await consume(served.bootstrap, 'orders')).toEqual(['a'])
     await served.ask({
       cmd: 'create',
@@ -223,7 +223,7 @@ test.each<[Stop, Stop]>([
     await served[second]()
 
     expect(await startKafka(kafka)).toEqual(changed)
-    expectNothingAside(root)
+    expectNothingAside(logDir)
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a', 'b'])
     expect(await consume(kafka.bootstrap, 'new')).toEqual(['c'])
     await kafka.stop()
@@ -237,13 +237,13 @@ test.each<[string, Stop]>([
 ])(
   'a real broker starts from snapshots of kafkats in a directory of %s: %s',
   async (maker, stop) => {
-    const folder = temporaryFolder()
-    const formatted = maker === 'kafkats' ? undefined : await KafkaBroker.format(folder)
-    const root = formatted?.root ?? join(folder, 'data')
+    const dir = temporaryDir()
+    const formatted = maker === 'kafkats' ? undefined : await KafkaBroker.format(dir)
+    const logDir = formatted?.root ?? join(dir, 'data')
     const settings = { 'metadata.log.max.record.bytes.between.snapshots': '1' }
-    const served = await serve(root, JUDGE_VERSION, settings)
+    const served = await serve(logDir, JUDGE_VERSION, settings)
     const start = (): bigint =>
-      segmentBases(diskFileSystem, join(root, '__cluster_metadata-0'))[0] ?? 0n
+      segmentBases(diskFileSystem, join(logDir, '__cluster_metadata-0'))[0] ?? 0n
     await served.ask({ cmd: 'create', topic: 'orders', config: { 'retention.ms': '86400000' } })
     await send(served.bootstrap, 'orders', ['a'])
     // Through a client, whose changes wait while the log is shortened.
@@ -253,12 +253,12 @@ test.each<[string, Stop]>([
     const before = await served.topics()
     await served[stop]()
 
-    const kafka = formatted ?? (await KafkaBroker.over(join(folder, 'kafka'), root))
+    const kafka = formatted ?? (await KafkaBroker.over(join(dir, 'kafka'), logDir))
     expect(await startKafka(kafka)).toEqual(told(before))
-    expectNothingAside(root)
+    expectNothingAside(logDir)
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a'])
     await kafka.stop()
-    expect(told(await (await serve(root)).topics())).toEqual(told(before))
+    expect(told(await (await serve(logDir)).topics())).toEqual(told(before))
   },
   300_000,
 )

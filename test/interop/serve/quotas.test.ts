@@ -6,7 +6,7 @@ import { CREATE_TOPICS_RESPONSE } from '../../../src/protocol/messages/create-to
 import { DESCRIBE_CLIENT_QUOTAS_REQUEST } from '../../../src/protocol/messages/describe-client-quotas-request.ts'
 import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../../src/protocol/messages/describe-client-quotas-response.ts'
 import { type Broker, startBroker } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { fetched, produced } from '../../support/server/byte-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
@@ -26,9 +26,9 @@ const WINDOW_MS = 1000
 let kafka: KafkaBroker
 let broker: Broker
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder())
+  kafka = await KafkaBroker.format(temporaryDir())
   await kafka.start()
-  broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  broker = await startBroker({ dir: temporaryDir(), port: 0 })
 })
 afterAll(async () => {
   await broker.close()

@@ -7,7 +7,7 @@ import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /**
  * Raw requests, the same to a real Kafka and to kafkats on a directory for that release. `WRITE_FIXTURES=1` records what Kafka 4.1.0
@@ -19,10 +19,10 @@ let broker: Broker
 const clients: RawClient[] = []
 
 beforeAll(async () => {
-  kafka = await KafkaBroker.format(temporaryFolder())
+  kafka = await KafkaBroker.format(temporaryDir())
   await kafka.start()
   broker = await startBroker({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     releaseVersion: JUDGE_VERSION,
   })

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import type { Broker } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { skipProxyOnLoopback } from '../../support/loopback.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { avro } from '../../support/server/registry.ts'
@@ -35,7 +35,7 @@ it("Python's serializers write and read all types, and the descriptors are the c
     path('registry/client.py'),
     broker.schemaRegistryUrl,
     ...broker.bootstrapServers,
-    temporaryFolder(),
+    temporaryDir(),
   ])
   await expectValue(broker, 'avro', '{"id":4611686018427387905}')
   await expectValue(broker, 'json-schema', '{"id":7}')

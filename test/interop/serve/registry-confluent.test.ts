@@ -2,7 +2,7 @@ import { execSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { skipProxyOnLoopback } from '../../support/loopback.ts'
 import { avro } from '../../support/server/registry.ts'
 import { served } from '../../support/server/served.ts'
@@ -14,7 +14,7 @@ type Classes = Record<string, new (...args: unknown[]) => Methods>
 type Functions = Record<string, (...args: unknown[]) => { getMessage(name: string): object }>
 
 // The client brings the SDKs of three clouds, so it is not among the dependencies of kafkats.
-const cwd = temporaryFolder()
+const cwd = temporaryDir()
 execSync(
   'npm install --prefix . --ignore-scripts --no-audit --loglevel error @confluentinc/schemaregistry@1.10.1',
   { cwd },

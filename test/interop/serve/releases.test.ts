@@ -5,8 +5,8 @@ import { readMetadataImage } from '../../../src/internal-topics/metadata/read-me
 import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
-import { ServedFolder } from '../../support/server/served-folder.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { ServedDir } from '../../support/server/served-folder.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /**
  * Log directories that a broker of another release and kafkats take turns with. `KAFKA_RELEASES=3.3.2,3.9.1` names others.
@@ -56,8 +56,8 @@ async function topicsOf(bootstrap: string): Promise<Record<string, unknown>> {
   return topics as Record<string, unknown>
 }
 
-async function serve(root: string, release?: string): Promise<ServedFolder> {
-  const served = await ServedFolder.start(root, release)
+async function serve(logDir: string, release?: string): Promise<ServedDir> {
+  const served = await ServedDir.start(logDir, release)
   running.push(served)
   return served
 }
@@ -71,30 +71,30 @@ async function start(kafka: KafkaBroker): Promise<void> {
   expect(kafka.output).not.toMatch(/stray/i)
 }
 
-function features(root: string): Record<string, number> {
-  return Object.fromEntries(readMetadataImage(root)?.features ?? [])
+function features(logDir: string): Record<string, number> {
+  return Object.fromEntries(readMetadataImage(logDir)?.features ?? [])
 }
 
-function expectNothingAside(root: string): void {
-  expect(readdirSync(root).filter((name) => name.endsWith('-stray'))).toEqual([])
+function expectNothingAside(logDir: string): void {
+  expect(readdirSync(logDir).filter((name) => name.endsWith('-stray'))).toEqual([])
 }
 
 describe.each(RELEASES)('Kafka %s', (release) => {
   const level = levelOfRelease(lineOf(release))
 
   it('its directory, then kafkats on it, then Kafka again', async () => {
-    const kafka = await KafkaBroker.format(temporaryFolder(), { release })
-    const { root } = kafka
+    const kafka = await KafkaBroker.format(temporaryDir(), { release })
+    const { root: logDir } = kafka
     await start(kafka)
     const config = { 'retention.ms': '86400000' }
     await ask(kafka.bootstrap, { cmd: 'createTopic', topic: 'orders', partitions: 2, config })
     await ask(kafka.bootstrap, { cmd: 'createTopic', topic: 'gone' })
     await send(kafka.bootstrap, 'orders', ['a', 'b'])
     await kafka.stop()
-    const before = features(root)
+    const before = features(logDir)
     expect(before['metadata.version']).toBe(level)
 
-    const served = await serve(root)
+    const served = await serve(logDir)
     expect(await consume(served.bootstrap, 'orders')).toEqual(['a', 'b'])
     await served.ask({ cmd: 'create', topic: 'new', config: { 'retention.ms': '5000000' } })
     await served.ask({ cmd: 'configure', topic: 'orders', config: { 'retention.ms': null } })
@@ -102,7 +102,7 @@ describe.each(RELEASES)('Kafka %s', (release) => {
     await send(served.bootstrap, 'orders', ['c'])
     await send(served.bootstrap, 'new', ['d'])
     await served.stop()
-    expect(features(root)).toEqual(before)
+    expect(features(logDir)).toEqual(before)
 
     await start(kafka)
     expect(await topicsOf(kafka.bootstrap)).toMatchObject({
@@ -113,28 +113,28 @@ describe.each(RELEASES)('Kafka %s', (release) => {
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a', 'b', 'c'])
     expect(await consume(kafka.bootstrap, 'new')).toEqual(['d'])
     await kafka.stop()
-    expectNothingAside(root)
+    expectNothingAside(logDir)
   }, 300_000)
 
   it('a new directory of kafkats, then Kafka on it, then kafkats again', async () => {
-    const folder = temporaryFolder()
-    const root = join(folder, 'data')
-    const served = await serve(root, lineOf(release))
+    const dir = temporaryDir()
+    const logDir = join(dir, 'data')
+    const served = await serve(logDir, lineOf(release))
     await served.ask({ cmd: 'create', topic: 'orders', partitions: 2 })
     await send(served.bootstrap, 'orders', ['a'])
     await served.kill()
-    const before = features(root)
+    const before = features(logDir)
     expect(before['metadata.version']).toBe(level)
 
-    const kafka = await KafkaBroker.over(join(folder, 'kafka'), root, release)
+    const kafka = await KafkaBroker.over(join(dir, 'kafka'), logDir, release)
     await start(kafka)
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a'])
     await ask(kafka.bootstrap, { cmd: 'createTopic', topic: 'of-kafka', partitions: 1 })
     await send(kafka.bootstrap, 'of-kafka', ['b'])
     await kafka.stop()
-    expect(features(root)).toEqual(before)
+    expect(features(logDir)).toEqual(before)
 
-    const again = await serve(root)
+    const again = await serve(logDir)
     expect(await consume(again.bootstrap, 'orders')).toEqual(['a'])
     expect(await consume(again.bootstrap, 'of-kafka')).toEqual(['b'])
     await send(again.bootstrap, 'of-kafka', ['c'])
@@ -143,21 +143,21 @@ describe.each(RELEASES)('Kafka %s', (release) => {
     await start(kafka)
     expect(await consume(kafka.bootstrap, 'of-kafka')).toEqual(['b', 'c'])
     await kafka.stop()
-    expectNothingAside(root)
+    expectNothingAside(logDir)
   }, 300_000)
 
   it('a directory that it formatted and never started', async () => {
-    const kafka = await KafkaBroker.format(temporaryFolder(), { release })
-    const { root } = kafka
-    const served = await serve(root)
+    const kafka = await KafkaBroker.format(temporaryDir(), { release })
+    const { root: logDir } = kafka
+    const served = await serve(logDir)
     await served.ask({ cmd: 'create', topic: 'orders' })
     await send(served.bootstrap, 'orders', ['a'])
     await served.stop()
-    expect(features(root)['metadata.version']).toBe(level)
-    const properties = readFileSync(join(root, 'meta.properties'), 'latin1')
+    expect(features(logDir)['metadata.version']).toBe(level)
+    const properties = readFileSync(join(logDir, 'meta.properties'), 'latin1')
     await start(kafka)
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a'])
     await kafka.stop()
-    expect(readFileSync(join(root, 'meta.properties'), 'latin1')).toBe(properties)
+    expect(readFileSync(join(logDir, 'meta.properties'), 'latin1')).toBe(properties)
   }, 300_000)
 })

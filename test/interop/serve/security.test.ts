@@ -12,11 +12,11 @@ import {
 import { parseUsers } from '../../../src/server/security/users.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { classPath } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Kafka's own console tools against a broker that asks who they are. */
-const folder = temporaryFolder()
-const { cert, key, certFile } = makeCertificate(folder)
+const dir = temporaryDir()
+const { cert, key, certFile } = makeCertificate(dir)
 const verifier = formatScramVerifier('SCRAM-SHA-512', await scramVerifier('SCRAM-SHA-512', 'pw2'))
 const users = parseUsers(`alice:secret,=1\nbob:${verifier}\n`, 'users')
 const LOGIN = {
@@ -46,7 +46,7 @@ function properties(options: {
 }): string {
   const { tls, mechanism, user, password } = options
   const module = mechanism === 'PLAIN' ? LOGIN.PLAIN : LOGIN.SCRAM
-  const path = join(folder, `${mechanism}-${user}-${password.length}-${tls}.properties`)
+  const path = join(dir, `${mechanism}-${user}-${password.length}-${tls}.properties`)
   const lines = [
     `security.protocol=${tls ? 'SASL_SSL' : 'SASL_PLAINTEXT'}`,
     `sasl.mechanism=${mechanism}`,

@@ -8,7 +8,7 @@ import { coordinatorPartition } from '../../../src/internal-topics/coordinator-p
 import { startBroker } from '../../../src/server/index.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { committedIn } from '../../support/committed.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { freePort } from '../../support/kafka/free-port.ts'
 import { JUDGE_VERSION } from '../../support/kafka/oracle.ts'
@@ -63,12 +63,12 @@ interface Running {
 }
 
 const BROKERS = {
-  kafkats: async (root: string): Promise<Running> => {
+  kafkats: async (logDir: string): Promise<Running> => {
     const bootstrap = `127.0.0.1:${await freePort()}`
     const child = spawn(
       process.execPath,
       [
-        ...[KAFKATS, 'serve', root, '--listen', bootstrap, '--release-version', JUDGE_VERSION],
+        ...[KAFKATS, 'serve', logDir, '--listen', bootstrap, '--release-version', JUDGE_VERSION],
         ...Object.entries(SETTINGS).flatMap((each) => ['--broker-config', each.join('=')]),
       ],
       { stdio: ['ignore', 'pipe', 'ignore'] },
@@ -84,9 +84,9 @@ const BROKERS = {
     await once(child.stdout, 'data')
     return { bootstrap, stop: () => end('SIGTERM'), kill }
   },
-  Kafka: async (root: string): Promise<Running> => {
+  Kafka: async (logDir: string): Promise<Running> => {
     const settings = Object.entries(SETTINGS).map((entry) => entry.join('='))
-    const kafka = await KafkaBroker.over(temporaryFolder(), root, undefined, { settings })
+    const kafka = await KafkaBroker.over(temporaryDir(), logDir, undefined, { settings })
     opened.push(() => kafka.kill())
     await kafka.start()
     return { bootstrap: kafka.bootstrap, stop: () => kafka.stop(), kill: () => kafka.kill() }
@@ -110,10 +110,10 @@ async function expectStates(
 
 /** The directory of a broker that is killed when all transactions have ended. */
 async function history(java: TransactionProgram, name: BrokerName): Promise<string> {
-  const root = join(temporaryFolder(), 'data')
+  const logDir = join(temporaryDir(), 'data')
   // Kafka takes over a root that kafkats has formatted.
-  await (await BROKERS.kafkats(root)).stop()
-  const broker = await BROKERS[name](root)
+  await (await BROKERS.kafkats(logDir)).stop()
+  const broker = await BROKERS[name](logDir)
   const { bootstrap } = broker
   for (const [index, { end }] of TRANSACTIONS.entries()) {
     const id = IDS[index] ?? ''
@@ -127,26 +127,26 @@ async function history(java: TransactionProgram, name: BrokerName): Promise<stri
   }
   await expectStates(java, bootstrap, ({ end }) => (end === 'commit' ? COMMITTED : ABORTED))
   await broker.kill()
-  return root
+  return logDir
 }
 
 /** Takes back the writes of each transaction that came after its number of them. */
-function cut(root: string): void {
+function cut(logDir: string): void {
   for (const [index, { writes }] of TRANSACTIONS.entries()) {
-    const folders = {
+    const dirs = {
       state: `__transaction_state-${index}`,
       first: `orders-${2 * index}`,
       second: `orders-${2 * index + 1}`,
       offsets: `__consumer_offsets-${index}`,
     }
-    for (const [name, folder] of Object.entries(folders)) {
-      const log = Log.open(join(root, folder), { readOnly: true })
+    for (const [name, dir] of Object.entries(dirs)) {
+      const log = Log.open(join(logDir, dir), { readOnly: true })
       const sizes = Array.from(log.batches(), ({ sizeInBytes }) => sizeInBytes)
       log.close()
-      expect([folder, sizes.length]).toEqual([folder, WRITES.filter((to) => to === name).length])
+      expect([dir, sizes.length]).toEqual([dir, WRITES.filter((to) => to === name).length])
       const kept = WRITES.slice(0, writes).filter((to) => to === name).length
       const bytes = sizes.slice(0, kept).reduce((sum, size) => sum + size, 0)
-      truncateSync(join(root, folder, `${'0'.repeat(20)}.log`), bytes)
+      truncateSync(join(logDir, dir, `${'0'.repeat(20)}.log`), bytes)
     }
   }
 }
@@ -164,13 +164,13 @@ function stateOf({ end, writes }: Transaction): string {
  */
 describe('a broker that was killed at each step of transactions', () => {
   let java: TransactionProgram
-  const folders = new Map<BrokerName, string>()
+  const dirs = new Map<BrokerName, string>()
   beforeAll(async () => {
     java = await TransactionProgram.java()
     for (const name of ['kafkats', 'Kafka'] as const) {
-      const folder = await history(java, name)
-      cut(folder)
-      folders.set(name, folder)
+      const dir = await history(java, name)
+      cut(dir)
+      dirs.set(name, dir)
     }
   })
   afterAll(() => java.close())
@@ -181,9 +181,9 @@ describe('a broker that was killed at each step of transactions', () => {
     { first: 'kafkats', second: 'kafkats' },
     { first: 'Kafka', second: 'Kafka' },
   ] as const)('$first is continued by $second', async ({ first, second }) => {
-    const root = join(temporaryFolder(), 'data')
-    cpSync(folders.get(first) ?? '', root, { recursive: true })
-    const broker = await BROKERS[second](root)
+    const logDir = join(temporaryDir(), 'data')
+    cpSync(dirs.get(first) ?? '', logDir, { recursive: true })
+    const broker = await BROKERS[second](logDir)
     const { bootstrap } = broker
     await expectStates(java, bootstrap, stateOf)
     for (const [index, id] of IDS.entries()) {
@@ -194,15 +194,15 @@ describe('a broker that was killed at each step of transactions', () => {
       await session.close()
     }
     await broker.stop()
-    expect(verified([root]).findings.filter(({ severity }) => severity !== 'info')).toEqual([])
+    expect(verified([logDir]).findings.filter(({ severity }) => severity !== 'info')).toEqual([])
 
-    const again = await startBroker({ dir: root, port: 0 })
+    const again = await startBroker({ dir: logDir, port: 0 })
     opened.push(() => again.close())
     const found = TRANSACTIONS.map(({ end, writes }, index) => {
       const partitions = [{ topic: 'orders', partition: 2 * index }]
       const committed = fetchOffsets(again.services.groups, IDS[index] ?? '', partitions, true)
       const values = [0, 1].map((n) =>
-        committedIn(join(root, `orders-${2 * index + n}`)).map(({ value }) => value),
+        committedIn(join(logDir, `orders-${2 * index + n}`)).map(({ value }) => value),
       )
       return {
         end,

@@ -4,7 +4,7 @@ import { startBroker, type Broker, type StartOptions } from '../../../src/server
 import { Log } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION } from '../../support/kafka/oracle.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import {
   TRANSACTION_CLIENTS,
@@ -68,8 +68,8 @@ function committedIn(
 }
 
 /** What `verify` finds that is not merely noted, such as a snapshot that a crash has left. */
-function faultsIn(root: string): unknown[] {
-  return verified([root]).findings.filter(({ severity }) => severity !== 'info')
+function faultsIn(logDir: string): unknown[] {
+  return verified([logDir]).findings.filter(({ severity }) => severity !== 'info')
 }
 
 describe('a client', () => {
@@ -77,7 +77,7 @@ describe('a client', () => {
     const client: TransactionClient = await (TRANSACTION_CLIENTS[name]?.() ??
       Promise.reject(new Error(`no client ${name}`)))
     opened.push(client)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await serve(dir)
     const bootstrap = bootstrapOf(broker)
     const first = await client.open(bootstrap, 'payer')
@@ -115,7 +115,7 @@ describe('a client', () => {
 
 describe('exactly once', () => {
   it('Java reads, writes and commits offsets in transactions, with aborts between', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await serve(dir)
     const bootstrap = bootstrapOf(broker)
     const source = await java.open(bootstrap, 'source')
@@ -156,12 +156,12 @@ async function leave(bootstrap: string, hold: () => void): Promise<void> {
 
 describe('a directory that was closed with transactions in every state', () => {
   it('is continued by Kafka, and by kafkats again', async () => {
-    const folder = temporaryFolder()
-    const root = join(folder, 'data')
-    const broker = await serve(root, { releaseVersion: JUDGE_VERSION })
+    const dir = temporaryDir()
+    const logDir = join(dir, 'data')
+    const broker = await serve(logDir, { releaseVersion: JUDGE_VERSION })
     await leave(bootstrapOf(broker), () => broker.holdMarkers())
     await broker.close()
-    const kafka = await KafkaBroker.over(folder, root)
+    const kafka = await KafkaBroker.over(dir, logDir)
     opened.push({ close: () => kafka.kill() })
     await kafka.start()
     const { bootstrap } = kafka
@@ -175,9 +175,9 @@ describe('a directory that was closed with transactions in every state', () => {
     await next.close()
     await kafka.stop()
     expect(kafka.complaints(['orders', '__transaction_state', '__consumer_offsets'])).toEqual([])
-    expect(committedIn(root, 'orders', 0)).toEqual({ values: ['done', 'prepared'], open: false })
-    expect(committedIn(root, 'orders', 1)).toEqual({ values: ['next'], open: false })
-    const again = await serve(root)
+    expect(committedIn(logDir, 'orders', 0)).toEqual({ values: ['done', 'prepared'], open: false })
+    expect(committedIn(logDir, 'orders', 1)).toEqual({ values: ['next'], open: false })
+    const again = await serve(logDir)
     expect((await java.ask({ cmd: 'states', bootstrap: bootstrapOf(again) })).states).toEqual({
       done: 'CompleteCommit',
       open: 'CompleteCommit',

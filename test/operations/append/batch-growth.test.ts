@@ -5,8 +5,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { performance } from '../../../src/base/platform/timers.ts'
 import Append from '../../../src/commands/append.ts'
 import Import from '../../../src/commands/import.ts'
-import { FolderGrowth } from '../../../src/operations/append/batch-growth.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { BatchGrowth } from '../../../src/operations/append/batch-growth.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const KIB = 1024
@@ -18,13 +18,13 @@ const LINES = randomBytes(7 * MIB)
   .replaceAll(/.{1000}/g, '$&\n')
 
 /** The sizes of the batches in all segments below a directory. */
-function batchSizes(root: string): number[] {
-  const names = readdirSync(root, { recursive: true, encoding: 'utf8' })
+function batchSizes(logDir: string): number[] {
+  const names = readdirSync(logDir, { recursive: true, encoding: 'utf8' })
   return names
     .filter((name) => name.endsWith('.log'))
     .toSorted()
     .flatMap((name) => {
-      const bytes = readFileSync(join(root, name))
+      const bytes = readFileSync(join(logDir, name))
       const sizes = []
       for (let at = 0; at < bytes.length; at += sizes.at(-1) ?? 0)
         sizes.push(12 + bytes.readInt32BE(at + 8))
@@ -33,13 +33,13 @@ function batchSizes(root: string): number[] {
 }
 
 async function written(command: 'append' | 'import', dir: string, ...flags: string[]) {
-  const [root, file] = [temporaryFolder(), join(temporaryFolder(), 'input.csv')]
+  const [logDir, file] = [temporaryDir(), join(temporaryDir(), 'input.csv')]
   writeFileSync(file, command === 'import' ? `text\n${LINES}` : LINES)
   const input = command === 'append' ? ['--input', 'lines'] : []
-  const argv = [join(root, dir), file, ...input, ...flags]
+  const argv = [join(logDir, dir), file, ...input, ...flags]
   const { stderr, exitStatus } = await runCommand(command === 'append' ? Append : Import, argv)
   expect(exitStatus, stderr).toBe(0)
-  return batchSizes(root)
+  return batchSizes(logDir)
 }
 
 describe('the batches of a large file', () => {
@@ -79,7 +79,7 @@ describe('FolderGrowth', () => {
     [128, 32 * KIB],
     [1000, 16 * KIB],
   ])('gives each of %i partitions %i bytes', (length, bytes) => {
-    const growth = new FolderGrowth({})
+    const growth = new BatchGrowth({})
     const limits = Array.from({ length }, () => growth.limitFor(MIB, Infinity))
     limits.at(-1)?.onProgress(8 * MIB)
     expect(limits[0]?.maxBytes()).toBe(bytes)
@@ -91,7 +91,7 @@ describe('FolderGrowth', () => {
   ])('looks at the speed only of a live input: %s', (isLive, expected) => {
     let now = 0
     vi.spyOn(performance, 'now').mockImplementation(() => now)
-    const limit = new FolderGrowth({ isLive }).limitFor(MIB, Infinity)
+    const limit = new BatchGrowth({ isLive }).limitFor(MIB, Infinity)
     const after = (ms: number, bytes: number) => {
       now += ms
       limit.onProgress(bytes)

@@ -1,9 +1,12 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { appendToFolder, type FolderAppendOptions } from '../../../src/operations/append/folder.ts'
+import {
+  appendToPartitionDir,
+  type PartitionAppendOptions,
+} from '../../../src/operations/append/folder.ts'
 import { PartitionChooser } from '../../../src/operations/append/partition-chooser.ts'
-import { appendToRoot } from '../../../src/operations/append/root.ts'
+import { appendToLogDir } from '../../../src/operations/append/root.ts'
 import type { RecordSink } from '../../../src/operations/append/sink.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { CRC_POSITION } from '../../../src/records/layout.ts'
@@ -12,15 +15,15 @@ import {
   diskFileSystem,
   type FileSystem,
   Log,
-  readRootState,
+  readLogDirState,
 } from '../../../src/storage/index.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { rowOf } from '../../support/input.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const NOW = 1_767_225_600_000n
-const OPTIONS: FolderAppendOptions = {
+const OPTIONS: PartitionAppendOptions = {
   command: 'append',
   config: {},
   now: () => NOW,
@@ -69,11 +72,11 @@ function spoilChecksum(batch: Buffer): void {
   batch.writeUInt8(batch.readUInt8(CRC_POSITION) ^ 1, CRC_POSITION)
 }
 
-function cleanRoot(): string {
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'meta.properties'), 'version=1\nnode.id=1\n')
-  writeFileSync(join(root, CLEAN_SHUTDOWN_NAME), '')
-  return root
+function cleanLogDir(): string {
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'meta.properties'), 'version=1\nnode.id=1\n')
+  writeFileSync(join(logDir, CLEAN_SHUTDOWN_NAME), '')
+  return logDir
 }
 
 describe('early syncs', () => {
@@ -81,9 +84,9 @@ describe('early syncs', () => {
 
   test('change no byte, and do not replace the sync at the end', async () => {
     const [synced, unsynced] = [watchedDisk(), watchedDisk()]
-    const [a, b] = [join(temporaryFolder(), 't-0'), join(temporaryFolder(), 't-0')]
-    await appendToFolder(a, { ...OPTIONS, fs: synced.fs }, feedOf(11))
-    await appendToFolder(b, { ...OPTIONS, fs: unsynced.fs, fsync: 'never' }, feedOf(11))
+    const [a, b] = [join(temporaryDir(), 't-0'), join(temporaryDir(), 't-0')]
+    await appendToPartitionDir(a, { ...OPTIONS, fs: synced.fs }, feedOf(11))
+    await appendToPartitionDir(b, { ...OPTIONS, fs: unsynced.fs, fsync: 'never' }, feedOf(11))
     expect(synced.syncs.slice(-2)).toEqual(['early', 'final'])
     expect(unsynced.syncs).not.toContain('early')
     expect(readFileSync(join(a, LOG)).equals(readFileSync(join(b, LOG)))).toBe(true)
@@ -92,14 +95,14 @@ describe('early syncs', () => {
   test.each([
     [
       'partition',
-      (root: string, options: FolderAppendOptions) =>
-        appendToFolder(join(root, 't-0'), options, feedOf(9)),
+      (logDir: string, options: PartitionAppendOptions) =>
+        appendToPartitionDir(join(logDir, 't-0'), options, feedOf(9)),
     ],
     [
       'topic',
-      (root: string, options: FolderAppendOptions) =>
-        appendToRoot(
-          root,
+      (logDir: string, options: PartitionAppendOptions) =>
+        appendToLogDir(
+          logDir,
           { topic: 't', partitions: 1, chooser: new PartitionChooser() },
           options,
           feedOf(9),
@@ -108,23 +111,27 @@ describe('early syncs', () => {
   ])(
     'that fail after the last record fail the append to a %s, and a broker recovers',
     async (_, append) => {
-      const root = cleanRoot()
-      await onDiskThatFails(root, async () => {
-        expect((await append(root, OPTIONS)).failure).toMatchObject(FAILURE)
+      const logDir = cleanLogDir()
+      await onDiskThatFails(logDir, async () => {
+        expect((await append(logDir, OPTIONS)).failure).toMatchObject(FAILURE)
       })
-      expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(false)
-      expect(readRootState(diskFileSystem, join(root, 't-0'))?.recoveryPoint ?? 0n).toBe(0n)
+      expect(existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))).toBe(false)
+      expect(readLogDirState(diskFileSystem, join(logDir, 't-0'))?.recoveryPoint ?? 0n).toBe(0n)
     },
   )
 
   test('that have failed end the input', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await onDiskThatFails(dir, async () => {
-      const outcome = await appendToFolder(join(dir, 't-0'), OPTIONS, async (appender, log) => {
-        await feedOf(9)(appender)
-        await log.syncing
-        await feedOf(5)(appender)
-      })
+      const outcome = await appendToPartitionDir(
+        join(dir, 't-0'),
+        OPTIONS,
+        async (appender, log) => {
+          await feedOf(9)(appender)
+          await log.syncing
+          await feedOf(5)(appender)
+        },
+      )
       expect(outcome).toMatchObject({ failure: FAILURE, totals: { records: 0 } })
     })
   })
@@ -139,8 +146,8 @@ describe.each(['none', 'lz4'] as const)('with the codec %s', (compressionType) =
       for (const { bytes } of appends) spoilChecksum(bytes)
       return append.call(this, appends, options)
     })
-    const dir = join(temporaryFolder(), 't-0')
-    const outcome = await appendToFolder(dir, { ...OPTIONS, compressionType }, feedOf(3))
+    const dir = join(temporaryDir(), 't-0')
+    const outcome = await appendToPartitionDir(dir, { ...OPTIONS, compressionType }, feedOf(3))
     expect(spy).toHaveBeenCalled()
     expect(outcome).toMatchObject({ totals: { records: 3 } })
   })
@@ -150,8 +157,8 @@ describe.each(['none', 'lz4'] as const)('with the codec %s', (compressionType) =
     builder.append(NOW, { value: Buffer.from('value') })
     const bytes = builder.build() ?? Buffer.of()
     spoilChecksum(bytes)
-    const dir = join(temporaryFolder(), 't-0')
-    const { failure } = await appendToFolder(dir, OPTIONS, (appender) => {
+    const dir = join(temporaryDir(), 't-0')
+    const { failure } = await appendToPartitionDir(dir, OPTIONS, (appender) => {
       appender.appendBatch(bytes, 'leader')
       return Promise.resolve(appender.flush())
     })

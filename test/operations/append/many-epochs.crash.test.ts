@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { InputFiles } from '../../../src/formats/input/input-files.ts'
 import { batchFeed } from '../../../src/operations/append/batch-feed.ts'
 import { BatchSplitter } from '../../../src/operations/append/batches.ts'
-import { appendToFolder } from '../../../src/operations/append/folder.ts'
+import { appendToPartitionDir } from '../../../src/operations/append/folder.ts'
 import { copyEach } from '../../../src/operations/copy/each.ts'
 import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -19,7 +19,7 @@ import {
 import { permitForAnyLoss, permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { rebooted } from '../../support/folders/dozen-partitions.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { wholeSourcesOf } from '../../../src/sources/read/record-source.ts'
 
 const DIR = '/data/t-0'
@@ -49,10 +49,10 @@ async function append(
   batches: readonly Buffer[],
   { allowLowerEpoch = false, config = {} } = {},
 ): Promise<unknown> {
-  const path = join(temporaryFolder(), 'input')
+  const path = join(temporaryDir(), 'input')
   writeFileSync(path, Buffer.concat(batches))
   const files = await InputFiles.open([path])
-  const { failure } = await appendToFolder(
+  const { failure } = await appendToPartitionDir(
     DIR,
     {
       command: 'append',

@@ -5,7 +5,7 @@ import PartitionOf from '../../../src/commands/partition-of.ts'
 import { partitionByHash } from '../../../src/operations/append/key-hashes.ts'
 import { partitionerOf, type Partitioner } from '../../../src/operations/append/partitioner.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { rowOf } from '../../support/input.ts'
 
 const always = (): boolean => true
@@ -106,7 +106,7 @@ test('keys decide with murmur2 and crc32 only', async () => {
 })
 
 test('a module decides by anything in the record', async () => {
-  const path = join(temporaryFolder(), 'last.mjs')
+  const path = join(temporaryDir(), 'last.mjs')
   writeFileSync(path, 'export default ({ key, partitions }) => (key === null ? 9 : partitions - 1)')
   const own = await partitioner(path, 5)
   expect(own.partitionFor(record('a'), 0, always)).toBe(4)

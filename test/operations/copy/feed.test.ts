@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { walkFeed } from '../../../src/operations/append/sink.ts'
-import { recordsOf } from '../../../src/operations/copy/feed.ts'
+import { mergedFeedOf } from '../../../src/operations/copy/feed.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { InputRecord } from '../../../src/records/input-table.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
-import { sourcesOf } from '../../../src/sources/read/record-source.ts'
+import { partitionSourcesOf } from '../../../src/sources/read/record-source.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
 import { openDescriptors, openedSince } from '../../support/descriptors.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 import { mkdirSync, writeFileSync } from 'node:fs'
 
@@ -30,7 +30,7 @@ function segment(dir: string, records: readonly Timed[], base = 0): string {
 }
 
 async function merged(paths: string[], onRows = (): void => undefined): Promise<InputRecord[]> {
-  const feed = recordsOf(sourcesOf(new Source(diskFileSystem, paths)), {
+  const feed = mergedFeedOf(partitionSourcesOf(new Source(diskFileSystem, paths)), {
     skipDamaged: false,
     onNote: (text) => expect.unreachable(text),
     yieldToEventLoop: () => undefined,
@@ -51,21 +51,21 @@ const timed = (value: string, timestamp: number | bigint): Timed => ({
 const valuesOf = (records: readonly InputRecord[]) => records.map(({ value }) => String(value))
 
 test('partitions are merged by time, each in its own order, and the first wins a tie', async () => {
-  const root = temporaryFolder()
-  segment(join(root, 't-0'), [timed('a', 2), timed('b', 5), timed('c', 1)])
-  segment(join(root, 't-1'), [])
-  segment(join(root, 't-2'), [timed('d', 1), timed('e', 2), timed('f', 6)])
-  expect(valuesOf(await merged([root])).join('')).toBe('daebcf')
+  const logDir = temporaryDir()
+  segment(join(logDir, 't-0'), [timed('a', 2), timed('b', 5), timed('c', 1)])
+  segment(join(logDir, 't-1'), [])
+  segment(join(logDir, 't-2'), [timed('d', 1), timed('e', 2), timed('f', 6)])
+  expect(valuesOf(await merged([logDir])).join('')).toBe('daebcf')
 })
 
 test('the named files of one log keep their order, whatever their times are', async () => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const files = [segment(dir, [timed('old', 9)]), segment(dir, [timed('new', 1)], 1)]
   expect(valuesOf(await merged(files))).toEqual(['old', 'new'])
 })
 
 test.each([1n, 2n ** 60n + 1n])('a record of the time %d stays as it is', async (timestamp) => {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const [empty, text] = [Buffer.alloc(0), Buffer.from('text')]
   const headers = [null, empty, text].map((value) => ({ key: text, value }))
   const records = [
@@ -79,16 +79,16 @@ test.each([1n, 2n ** 60n + 1n])('a record of the time %d stays as it is', async 
 
 test('many partitions, each longer than its queue, have few files open', async () => {
   needLinux()
-  const [root, partitions, count] = [temporaryFolder(), 41, 40]
+  const [logDir, partitions, count] = [temporaryDir(), 41, 40]
   const at = (time: number): Timed => timed(String(time).padEnd(10_000), time)
   for (let n = 0; n < partitions; n++) {
     const times = Array.from({ length: count }, (_, i) => i * partitions + ((n * 7) % partitions))
-    segment(join(root, `t-${n}`), times.map(at))
+    segment(join(logDir, `t-${n}`), times.map(at))
   }
   const before = openDescriptors()
-  const logsOpen = () => openedSince(before).filter((each) => each.includes(root)).length
+  const logsOpen = () => openedSince(before).filter((each) => each.includes(logDir)).length
   let mostOpen = 0
-  const records = await merged([root], () => void (mostOpen = Math.max(mostOpen, logsOpen())))
+  const records = await merged([logDir], () => void (mostOpen = Math.max(mostOpen, logsOpen())))
   expect(valuesOf(records).map(Number)).toEqual([...Array(partitions * count).keys()])
   // Eight logs stay open, each with a segment and its index.
   expect(mostOpen).toBeLessThanOrEqual(2 * 8)

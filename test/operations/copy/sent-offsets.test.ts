@@ -2,22 +2,22 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import { walkFeed } from '../../../src/operations/append/sink.ts'
-import { recordsOf } from '../../../src/operations/copy/feed.ts'
+import { mergedFeedOf } from '../../../src/operations/copy/feed.ts'
 import { SentOffsets } from '../../../src/operations/copy/sent-offsets.ts'
 import { incompleteText } from '../../../src/render/copy-text.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
-import { sourcesOf } from '../../../src/sources/read/record-source.ts'
+import { partitionSourcesOf } from '../../../src/sources/read/record-source.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 test('a source is sent up to its first record that no partition has acknowledged', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   // Each value is the partition that its record goes to.
   for (const [name, stdin] of Object.entries({ 't-0': '0\n1\n0\n0', 't-1': '0\n0' }))
-    await runCommand(Append, [join(root, name)], { stdin })
+    await runCommand(Append, [join(logDir, name)], { stdin })
   const offsets = new SentOffsets()
-  const feed = recordsOf(sourcesOf(new Source(diskFileSystem, [root])), {
+  const feed = mergedFeedOf(partitionSourcesOf(new Source(diskFileSystem, [logDir])), {
     skipDamaged: false,
     onNote: (text) => expect.unreachable(text),
     yieldToEventLoop: () => undefined,

@@ -7,7 +7,7 @@ import { repairTarget } from '../../../src/operations/repair/target.ts'
 import { LeaderEpochs, matchingOffset } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
 import { batchesOf } from '../../support/folders/log-difference.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { flip, storedBatches } from '../../support/folders/written-replicas.ts'
 import {
   type DirectoryOptions,
@@ -38,9 +38,9 @@ function written(
   history: Pick<LeaderHistory, 'follower' | 'leader'>,
   options: (side: 'follower' | 'leader') => DirectoryOptions = () => ({}),
 ): { readonly follower: string; readonly leader: string; readonly matchedEnd: () => bigint } {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const [follower = '', leader = ''] = (['follower', 'leader'] as const).map((side) =>
-    writeHistory(join(folder, side, 'orders-0'), history[side], options(side)),
+    writeHistory(join(dir, side, 'orders-0'), history[side], options(side)),
   )
   const matchedEnd = (): bigint =>
     matchLeader({ follower: repairTarget(follower), leader: repairTarget(leader) }).offset ??

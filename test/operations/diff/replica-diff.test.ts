@@ -34,7 +34,7 @@ describe('a log and what compaction left of it', () => {
     (path) => {
       const [a, b] = [copyFixture(path), copyFixture(path)]
       compactPartition(
-        { dir: b, shown: b },
+        { dir: b, displayPath: b },
         {
           fs: diskFileSystem,
           config: { 'cleanup.policy': 'compact' },

@@ -8,20 +8,20 @@ import { indexDumpOf } from '../../../src/operations/dump/source-indexes.ts'
 import { INDEX_TYPES } from '../../../src/sources/locate/segment-index.ts'
 import { kafkaFormat } from '../../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../../src/render/dump/ndjson.ts'
-import { textFormat } from '../../../src/render/dump/text.ts'
+import { textDumpFormat } from '../../../src/render/dump/text.ts'
 import { type Finding, MAX_FINDINGS_OF_A_KIND } from '../../../src/sources/finding.ts'
 import { checkIndexes } from '../../../src/operations/verify/indexes.ts'
 import { segmentIndexes } from '../../../src/operations/dump/index-entries.ts'
 import { indexText } from '../../../src/render/dump/index-text.ts'
-import { segmentFiles } from '../../../src/sources/locate/segment-files.ts'
+import { segmentPaths } from '../../../src/sources/locate/segment-files.ts'
 import { dumpTarget } from '../../../src/sources/locate/file-target.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { verified } from '../../support/verified.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
-const FORMATS = { kafka: kafkaFormat, ndjson: ndjsonFormat, text: textFormat } as const
+const FORMATS = { kafka: kafkaFormat, ndjson: ndjsonFormat, text: textDumpFormat } as const
 const SOURCES = [
   'broker-4.1.0/__cluster_metadata-0/00000000000000000000.log',
   'broker-4.1.0/payments-0/00000000000000000000.log',
@@ -54,7 +54,7 @@ function damaged(bytes: Buffer, { writes, cut }: Damage): Buffer {
 
 it.each(SOURCES)('ends with text and problems for any damage to %s', async (source) => {
   const bytes = readFileSync(join(FIXTURES, source))
-  const path = join(temporaryFolder(), source.slice(source.lastIndexOf('/') + 1))
+  const path = join(temporaryDir(), source.slice(source.lastIndexOf('/') + 1))
   const target = dumpTarget(path)
   if (target === undefined) throw new Error(path)
   await fc.assert(
@@ -84,8 +84,8 @@ it.each(SOURCES)('ends with text and problems for any damage to %s', async (sour
 })
 
 it('checks any index with the findings of verify, and draws it', async () => {
-  const folder = copyFixture('broker-4.1.0/payments-0')
-  const segment = segmentFiles(folder, 20n)
+  const dir = copyFixture('broker-4.1.0/payments-0')
+  const segment = segmentPaths(dir, 20n)
   const files = ['log', 'offsetIndex', 'timeIndex', 'txnIndex'] as const
   const sound = new Map(files.map((name) => [name, readFileSync(segment[name])]))
   await fc.assert(
@@ -102,7 +102,7 @@ it('checks any index with the findings of verify, and draws it', async () => {
       const named = ({ code, file, message }: Omit<Finding, 'severity'>): string =>
         `${file} ${code} ${message}`
       // Whether a broker loads the partition is no finding of an index, though the reason may be one.
-      const findings = verified([folder]).findings.filter(
+      const findings = verified([dir]).findings.filter(
         ({ severity, code }) => severity !== 'info' && code !== 'P1-not-loaded',
       )
       if (findings.length < MAX_FINDINGS_OF_A_KIND) {

@@ -5,7 +5,7 @@ import { BatchBuilder, Log, type OpenLogOptions, type RecordLog } from '../../..
 import { diskFileSystem, type FileSystem, storageIoError } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
+import { dirState } from '../../support/folders/state.ts'
 import { all, errorsOf, flipBit, logFiles, newDir, offsetsOf, opened } from './opened.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': 1 }
@@ -138,9 +138,9 @@ it.each([
   const first = await withDeletedUser()
   await first.log.close()
   const { log, dir } = await opened(first.dir, options)
-  const before = folderState(dir)
+  const before = dirState(dir)
   await expect(log.compact()).rejects.toThrow(message)
-  expect(folderState(dir)).toEqual(before)
+  expect(dirState(dir)).toEqual(before)
 })
 
 it.each([2, 3])('compact removes the records below the log start %d', async (beforeOffset) => {
@@ -155,14 +155,14 @@ it.each([2, 3])('compact removes the records below the log start %d', async (bef
 })
 
 it("compact stores its offset in a log directory's checkpoint", async () => {
-  const root = copyFixture('broker-4.1.0')
-  const { log, dir } = await withDeletedUser({}, undefined, join(root, 'compacted-0'))
+  const logDir = copyFixture('broker-4.1.0')
+  const { log, dir } = await withDeletedUser({}, undefined, join(logDir, 'compacted-0'))
   await log.compact()
   await log.close()
-  expect(readFileSync(join(root, 'cleaner-offset-checkpoint'), 'utf8')).toContain(
+  expect(readFileSync(join(logDir, 'cleaner-offset-checkpoint'), 'utf8')).toContain(
     `compacted 0 ${log.logEndOffset}\n`,
   )
-  expect([...filesWith(dir, 'secret'), ...errorsOf(root)]).toEqual([])
+  expect([...filesWith(dir, 'secret'), ...errorsOf(logDir)]).toEqual([])
 })
 
 describe("a tombstone's key", () => {

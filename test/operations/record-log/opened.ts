@@ -4,10 +4,10 @@ import type { OpenLogOptions, StoredRecord } from '../../../src/index.ts'
 import { openRecordLog } from '../../../src/operations/record-log/open.ts'
 import { diskFileSystem, type FileSystem, type OpenFile } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
-export const newDir = () => join(temporaryFolder(), 'events-0')
+export const newDir = () => join(temporaryDir(), 'events-0')
 
 /** A log that is closed after the test, with its notes. */
 export async function opened(dir = newDir(), options: OpenLogOptions = {}, fs?: FileSystem) {

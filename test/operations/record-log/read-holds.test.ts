@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { setTimerSource } from '../../../src/base/platform/timers.ts'
 import type { OpenLogOptions, RecordLog } from '../../../src/index.ts'
-import { LONG_HOLD_MS } from '../../../src/operations/record-log/read-holds.ts'
+import { LONG_PIN_MS } from '../../../src/operations/record-log/read-holds.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { newDir, offsetsOf, opened } from './opened.ts'
 
@@ -135,8 +135,8 @@ it('a dropped iterator still answers the call that waits', async () => {
 })
 
 it.each([
-  ['is short', LONG_HOLD_MS / 2, 0],
-  ['holds back no compaction that is due', 2 * LONG_HOLD_MS, 1],
+  ['is short', LONG_PIN_MS / 2, 0],
+  ['holds back no compaction that is due', 2 * LONG_PIN_MS, 1],
 ])('a pause that %s gets no note', async (_, pausedMs, ratio) => {
   const skipTime = fakeIdleTime()
   const { log, notes } = await filled({ config: { ...config, 'min.cleanable.dirty.ratio': ratio } })

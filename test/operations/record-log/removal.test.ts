@@ -2,9 +2,9 @@ import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { LossNotAcceptedError, openLog, type OpenLogOptions } from '../../../src/index.ts'
-import { diskFileSystem, readRootState } from '../../../src/storage/index.ts'
+import { diskFileSystem, readLogDirState } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
+import { dirState } from '../../support/folders/state.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import {
   all,
@@ -41,13 +41,13 @@ describe('opening', () => {
 
   it('refuses a second writer, and lets a reader change nothing', async () => {
     const { dir } = await opened()
-    const before = folderState(dir)
+    const before = dirState(dir)
     await expect(openLog(dir)).rejects.toMatchObject({ code: 'KAFKATS_PARTITION_LOCKED' })
     const { log } = await opened(dir, { readOnly: true })
     await expect(log.append({})).rejects.toThrow('read-only')
     await expect(log.truncate({ toOffset: 0 })).rejects.toThrow('read-only')
     await log.close()
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
   })
 
   it.each([
@@ -70,9 +70,9 @@ describe('opening', () => {
       for (const record of numbered(2)) await log.append(record)
       await log.close()
       flipBit(logFiles(dir)[0], position)
-      const before = folderState(dir)
+      const before = dirState(dir)
       await expect(opened(dir)).rejects.toThrow(LossNotAcceptedError)
-      expect(folderState(dir)).toEqual(before)
+      expect(dirState(dir)).toEqual(before)
       const accepted = await opened(dir, { acceptLoss: true })
       await accepted.log.append({ value: 'new' })
       await accepted.log.close()
@@ -85,9 +85,9 @@ describe('opening', () => {
     for (const record of numbered(3)) await log.append(record)
     await log.close()
     rmSync(logFiles(dir)[2])
-    const before = folderState(dir)
+    const before = dirState(dir)
     await expect(opened(dir)).rejects.toThrow('offset 2 is lost')
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     await (await opened(dir, { acceptLoss: true })).log.close()
     expect((await opened(dir)).log.logEndOffset).toBe(2n)
   })
@@ -120,12 +120,12 @@ describe('opening', () => {
     async (position) => {
       const { dir, file } = await crashed()
       flipBit(file, position)
-      const before = folderState(dir)
+      const before = dirState(dir)
       await expect(openLog(dir)).rejects.toMatchObject({
         code: 'KAFKATS_LOSS_NOT_ACCEPTED',
         hint: expect.stringContaining('acceptLoss: true') as string,
       })
-      expect(folderState(dir)).toEqual(before)
+      expect(dirState(dir)).toEqual(before)
       const { log, notes } = await opened(dir, { acceptLoss: true })
       expect(await valuesOf(log.read())).toEqual(position < 70 ? [] : ['v0'])
       expect(notes).toEqual([expect.stringContaining('valid record')])
@@ -148,9 +148,9 @@ describe('truncate', () => {
   })
 
   it('keeps the checkpoints and the clean marker of a log directory right', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const { log, dir } = await opened(join(root, 'payments-0'))
-    const state = () => readRootState(diskFileSystem, dir)
+    const logDir = copyFixture('broker-4.1.0')
+    const { log, dir } = await opened(join(logDir, 'payments-0'))
+    const state = () => readLogDirState(diskFileSystem, dir)
     await log.truncate({ toEpoch: 2 })
     expect(state()).toMatchObject({
       recoveryPoint: 1762n,
@@ -165,7 +165,7 @@ describe('truncate', () => {
       highWatermark: 1763n,
       cleanShutdown: true,
     })
-    expect(errorsOf(root)).toEqual([])
+    expect(errorsOf(logDir)).toEqual([])
     await expect(openLog(join(dirname(dir), '__cluster_metadata-0'))).rejects.toThrow(
       'metadata log',
     )

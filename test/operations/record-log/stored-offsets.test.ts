@@ -27,7 +27,7 @@ import {
   parseLogConfig,
   type OpenLogOptions,
 } from '../../../src/index.ts'
-import { diskFileSystem, readRootState, storageIoError } from '../../../src/storage/index.ts'
+import { diskFileSystem, readLogDirState, storageIoError } from '../../../src/storage/index.ts'
 import { permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -127,13 +127,13 @@ describe('the log start', () => {
   })
 
   it('goes into the checkpoint of a log directory', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const { log, dir } = await opened(join(root, 'payments-0'))
+    const logDir = copyFixture('broker-4.1.0')
+    const { log, dir } = await opened(join(logDir, 'payments-0'))
     await log.deleteRecords({ beforeOffset: 1001 })
-    expect(readRootState(diskFileSystem, dir)?.logStartOffset).toBe(1001n)
+    expect(readLogDirState(diskFileSystem, dir)?.logStartOffset).toBe(1001n)
     await log.close()
     expect(existsSync(fileOf(dir))).toBe(false)
-    expect(errorsOf(root)).toEqual([])
+    expect(errorsOf(logDir)).toEqual([])
   })
 
   it.each([
@@ -160,11 +160,15 @@ describe('the log start', () => {
   it('holds in an archive, a copy and an adoption', async () => {
     const { log, dir } = await trimmed()
     await log.close()
-    const [archive, copy, root] = [`${newDir()}.tar.gz`, newDir(), join(dirname(newDir()), 'data')]
+    const [archive, copy, logDir] = [
+      `${newDir()}.tar.gz`,
+      newDir(),
+      join(dirname(newDir()), 'data'),
+    ]
     await create({ gzip: true, file: archive, cwd: dirname(dir) }, ['events-0'])
     await runCommand(Copy, [dir, copy])
-    await runCommand(Adopt, [dir, '--into', root])
-    for (const path of [archive, copy, join(root, 'events-0')])
+    await runCommand(Adopt, [dir, '--into', logDir])
+    for (const path of [archive, copy, join(logDir, 'events-0')])
       expect((await firstRead(path)).offset, path).toBe(9)
   })
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
 import { readRecords } from '../../../src/operations/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { watchDisk } from '../../support/folders/watched-disk.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { all, newDir, offsetsOf, opened } from './opened.ts'
@@ -33,7 +33,7 @@ async function compacted(logStartOffset = 0) {
 
 /** The directory after each file operation of some work, and at its end. */
 async function copiesDuring(dir: string, work: () => Promise<unknown>): Promise<string[]> {
-  const [home, copies] = [temporaryFolder(), [] as string[]]
+  const [home, copies] = [temporaryDir(), [] as string[]]
   watchDisk(dir, () => {
     const copy = join(home, `orders-${copies.length}`)
     cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('.lock') })

@@ -43,7 +43,7 @@ function filledDisk(): FaultFileSystem {
 function erase(fs: FaultFileSystem, backup: boolean): void {
   const offsets = ERASED.map((offset) => ({ firstOffset: offset, lastOffset: offset }))
   erasePartition(
-    { dir: DIR, shown: DIR },
+    { dir: DIR, displayPath: DIR },
     { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false, revivedKeys: [] },
     { fs, config: CONFIG, now: NOW, dryRun: false, backup, brokerIsStopped: true },
   )

@@ -6,9 +6,9 @@ import { dumpIndexes } from '../../../src/operations/dump/source-indexes.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
-import { withUnmendedDamage } from '../../../src/operations/repair/remaining-damage.ts'
+import { withUnrecoverableDamage } from '../../../src/operations/repair/remaining-damage.ts'
 import type { RepairTarget } from '../../../src/operations/repair/result.ts'
 import type { RepairOptions } from '../../../src/operations/repair/run.ts'
 import { salvagePartition } from '../../../src/operations/repair/salvage.ts'
@@ -25,18 +25,18 @@ import {
 } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { repairOptions } from '../../support/folders/repair-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { NOW } from '../../support/folders/written-replicas.ts'
 
 const ID = 'OhBtE3USSg6flJqCxqDQDw'
 const EPOCHS = LEADER_EPOCH_CHECKPOINT_NAME
 
-const targetOf = (dir: string) => ({ dir, shown: dir })
+const targetOf = (dir: string) => ({ dir, displayPath: dir })
 
 /** Only `.log` files. Each has one batch, in a leader epoch of its own or in epoch 0. */
 function bareLog(
   segments: number,
-  dir = join(temporaryFolder(), 'orders-0'),
+  dir = join(temporaryDir(), 'orders-0'),
   hasEpochs = true,
 ): string {
   mkdirSync(dir)
@@ -98,7 +98,7 @@ describe('three times the segments and leader epochs need no more listings and c
     [
       'recover --salvage',
       (segments) => (fs) => {
-        const to = join(temporaryFolder(), 'orders-0')
+        const to = join(temporaryDir(), 'orders-0')
         salvagePartition(targetOf(bareLog(segments)), to, repairOptions(fs))
         expect(readFileSync(join(to, EPOCHS), 'utf8')).toMatch(`0\n${segments}\n0 0\n1 1\n`)
       },
@@ -106,14 +106,14 @@ describe('three times the segments and leader epochs need no more listings and c
     [
       'recover --from with damage in every other segment',
       (segments) => {
-        const [other, dir] = [closedLog(segments), join(temporaryFolder(), 'orders-0')]
+        const [other, dir] = [closedLog(segments), join(temporaryDir(), 'orders-0')]
         cpSync(other, dir, { recursive: true })
         for (let n = 1; n < segments; n += 2) {
           const path = join(dir, logFileName(BigInt(n)))
           writeFileSync(path, readFileSync(path, 'latin1').replace('value', 'wrong'), 'latin1')
         }
         return (fs) => {
-          const others = [new Replica(fs, targetOf(other))]
+          const others = [new LogCopy(fs, targetOf(other))]
           const { refilled } = refillPartition(targetOf(dir), others, repairOptions(fs))
           expect(refilled).toHaveLength(segments / 2)
         }
@@ -141,22 +141,22 @@ it.each([
   [
     'recover',
     (target: RepairTarget, options: RepairOptions) =>
-      withUnmendedDamage(recoverPartition(target, options), target, options),
+      withUnrecoverableDamage(recoverPartition(target, options), target, options),
   ],
   ['reindex', reindexPartition],
 ])('%s lists a log directory as often for any number of missing topic ids', async (_, repair) => {
   const listings = async (partitions: number): Promise<number> => {
-    const root = temporaryFolder()
-    writeFileSync(join(root, 'meta.properties'), `version=1\nnode.id=1\ncluster.id=${ID}\n`)
-    writeFileSync(join(root, RECOVERY_POINT_CHECKPOINT_NAME), '0\n0\n')
-    for (let n = 0; n < partitions; n++) bareLog(1, join(root, `orders-${n}`))
-    writeFileSync(join(root, 'orders-0', PARTITION_METADATA_NAME), `version: 0\ntopic_id: ${ID}`)
+    const logDir = temporaryDir()
+    writeFileSync(join(logDir, 'meta.properties'), `version=1\nnode.id=1\ncluster.id=${ID}\n`)
+    writeFileSync(join(logDir, RECOVERY_POINT_CHECKPOINT_NAME), '0\n0\n')
+    for (let n = 0; n < partitions; n++) bareLog(1, join(logDir, `orders-${n}`))
+    writeFileSync(join(logDir, 'orders-0', PARTITION_METADATA_NAME), `version: 0\ntopic_id: ${ID}`)
     const { fs, calls } = new CountingFileSystem()
-    const results = await repairEach(new Source(fs, [root]), repairOptions(fs), repair, {})
+    const results = await repairEach(new Source(fs, [logDir]), repairOptions(fs), repair, {})
     expect(JSON.stringify([results].flat().at(-1), ['findings', 'file'])).toContain(
       PARTITION_METADATA_NAME,
     )
-    return calls.filter(({ name, path }) => name === 'list' && path === root).length
+    return calls.filter(({ name, path }) => name === 'list' && path === logDir).length
   }
   expect(await listings(9)).toBe(await listings(3))
 })

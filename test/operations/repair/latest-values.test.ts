@@ -2,14 +2,14 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { keepsLatestValues } from '../../../src/operations/repair/refill/latest-values.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Each letter is the key at its offset, a capital one is a tombstone, and a dot has no record. */
-function logOf(letters: string): Replica {
-  const dir = temporaryFolder()
+function logOf(letters: string): LogCopy {
+  const dir = temporaryDir()
   const batches = Array.from(letters.matchAll(/\w/g), ({ 0: letter, index }) => {
     const key = letter.toLowerCase()
     const builder = new BatchBuilder({})
@@ -19,7 +19,7 @@ function logOf(letters: string): Replica {
     return bytes
   })
   writeFileSync(join(dir, logFileName(0n)), Buffer.concat(batches))
-  return new Replica(diskFileSystem, { dir, shown: dir })
+  return new LogCopy(diskFileSystem, { dir, displayPath: dir })
 }
 
 test.each([

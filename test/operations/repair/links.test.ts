@@ -15,21 +15,21 @@ import Retain from '../../../src/commands/retain.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const LOG = '00000000000000000318.log'
 
 /** A log directory with a partition that is a link to a directory elsewhere, whose log ends inside a batch. */
-function linkedRoot(): { readonly root: string; readonly link: string; readonly target: string } {
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
-  const target = join(temporaryFolder(), 'ledger-0')
+function linkedLogDir(): { readonly root: string; readonly link: string; readonly target: string } {
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
+  const target = join(temporaryDir(), 'ledger-0')
   cpSync(join(FIXTURES, 'crash/ledger-0'), target, { recursive: true })
   truncateSync(join(target, LOG), 100)
-  const link = join(root, 'ledger-0')
+  const link = join(logDir, 'ledger-0')
   writeFileSync(join(target, 'partition.metadata'), 'version: 0\ntopic_id: ckmGzLGRTFqDZNZ2RXHV2A')
   symlinkSync(target, link)
-  return { root, link, target }
+  return { root: logDir, link, target }
 }
 
 function contents(dir: string): string[][] {
@@ -46,7 +46,7 @@ test.each([
 ] as const)(
   '%s does not write through a link out of the log directory',
   async (_, command, argv) => {
-    const { link, target } = linkedRoot()
+    const { link, target } = linkedLogDir()
     const before = contents(target)
     const run = await runCommand(command, [link, ...argv])
     expect(run.exitStatus).toBe(2)
@@ -57,13 +57,13 @@ test.each([
 )
 
 test('recover of the root names the link, and follows it if it may', async () => {
-  const { root, target } = linkedRoot()
+  const { root: logDir, target } = linkedLogDir()
   const before = contents(target)
-  const refused = await runCommand(Recover, [root])
+  const refused = await runCommand(Recover, [logDir])
   expect(refused.exitStatus).toBe(2)
   expect(refused.stderr).toContain('is a symbolic link out of the log directory')
   expect(contents(target)).toEqual(before)
-  const run = await runCommand(Recover, [root, '--follow-links', '--no-backup'])
+  const run = await runCommand(Recover, [logDir, '--follow-links', '--no-backup'])
   expect(run).toMatchObject({ exitStatus: 0 })
   expect(contents(target)).not.toEqual(before)
 })

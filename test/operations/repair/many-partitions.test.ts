@@ -11,17 +11,17 @@ import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
 import { PartitionChooser } from '../../../src/operations/append/partition-chooser.ts'
-import { appendToRoot } from '../../../src/operations/append/root.ts'
-import { damageNotes } from '../../../src/sources/locate/damage-notes.ts'
+import { appendToLogDir } from '../../../src/operations/append/root.ts'
+import { damagedSideFileNotes } from '../../../src/sources/locate/damage-notes.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
-import { resultOf } from '../../../src/sources/operation.ts'
+import { walkToEndSync } from '../../../src/sources/operation.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
 import { CheckpointContents } from '../../../src/storage/checkpoints/checkpoint-contents.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
-import { verify } from '../../../src/operations/verify/run.ts'
+import { verifyPaths } from '../../../src/operations/verify/run.ts'
 import { setCheckpointedOffsets } from '../../../src/storage/checkpoints/parsed-checkpoints.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -30,47 +30,47 @@ import {
   OverlayFileSystem,
   RECOVERY_POINT_CHECKPOINT_NAME as POINTS,
   rereadOffsetCheckpoint,
-  RootSession,
+  LogDirSession,
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { repairOptions } from '../../support/folders/repair-disk.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `t-${n}`)
 
 /** Each log ends at offset 10. */
 function broker(count: number): string {
-  const [root, log] = [temporaryFolder(), sizedLog({ batches: 2 })]
+  const [logDir, log] = [temporaryDir(), sizedLog({ batches: 2 })]
   for (const name of namesOf(count)) {
-    cpSync(log, join(root, name), { recursive: true })
+    cpSync(log, join(logDir, name), { recursive: true })
     writeFileSync(
-      join(root, name, 'partition.metadata'),
+      join(logDir, name, 'partition.metadata'),
       'version: 0\ntopic_id: 0hBtE3USSg6flJqCxqDQDw',
     )
   }
   for (const name of [POINTS, 'log-start-offset-checkpoint'])
     writeOffsetCheckpoint(
       diskFileSystem,
-      join(root, name),
+      join(logDir, name),
       new Map(namesOf(count).map((each) => [each, 1n])),
     )
   writeFileSync(
-    join(root, 'meta.properties'),
+    join(logDir, 'meta.properties'),
     'version=1\nnode.id=1\ncluster.id=OhBtE3USSg6flJqCxqDQDw\n',
   )
-  writeFileSync(join(root, CLEAN_SHUTDOWN_NAME), '')
-  return root
+  writeFileSync(join(logDir, CLEAN_SHUTDOWN_NAME), '')
+  return logDir
 }
 
-type Job = (fs: FileSystem, root: string, count: number) => unknown
+type Job = (fs: FileSystem, logDir: string, count: number) => unknown
 
 const dryRun =
   (repair: typeof reindexPartition): Job =>
-  async (fs, root, count) => {
+  async (fs, logDir, count) => {
     const results = await repairEach(
-      new Source(fs, [root]),
+      new Source(fs, [logDir]),
       { ...repairOptions(fs), dryRun: true },
       repair,
       {},
@@ -78,9 +78,9 @@ const dryRun =
     expect(results).toMatchObject(namesOf(count).map(() => ({ logEndOffset: 10n })))
   }
 
-const create = (fs: FileSystem, root: string, partitions: number, meanwhile?: () => void) =>
-  appendToRoot(
-    root,
+const create = (fs: FileSystem, logDir: string, partitions: number, meanwhile?: () => void) =>
+  appendToLogDir(
+    logDir,
     { topic: 'new', partitions, chooser: new PartitionChooser() },
     {
       command: 'append',
@@ -100,14 +100,14 @@ describe('a log directory of many partitions', () => {
     ['a dry run of recover', dryRun(recoverPartition)],
     [
       'a dry run of recover that finds nothing to do',
-      async (fs, root, count) => {
+      async (fs, logDir, count) => {
         await repairEach(
-          new Source(diskFileSystem, [root]),
+          new Source(diskFileSystem, [logDir]),
           repairOptions(diskFileSystem),
           recoverPartition,
           {},
         )
-        await dryRun(recoverPartition)(fs, root, count)
+        await dryRun(recoverPartition)(fs, logDir, count)
       },
     ],
     ['a dry run of reindex', dryRun(reindexPartition)],
@@ -119,19 +119,19 @@ describe('a log directory of many partitions', () => {
     ],
     [
       'the notes on damaged topic ids',
-      (fs, root, count) => {
+      (fs, logDir, count) => {
         for (const name of namesOf(count))
-          writeFileSync(join(root, name, 'partition.metadata'), '?')
-        expect(damageNotes(new Source(fs, [root]).partitions())).toHaveLength(count)
+          writeFileSync(join(logDir, name, 'partition.metadata'), '?')
+        expect(damagedSideFileNotes(new Source(fs, [logDir]).partitions())).toHaveLength(count)
       },
     ],
     [
       'verify without topic ids',
-      (fileSystem, root, count) => {
-        for (const name of namesOf(count)) rmSync(join(root, name, 'partition.metadata'))
+      (fileSystem, logDir, count) => {
+        for (const name of namesOf(count)) rmSync(join(logDir, name, 'partition.metadata'))
         const codes: string[] = []
-        resultOf(
-          verify([root], {
+        walkToEndSync(
+          verifyPaths([logDir], {
             fileSystem,
             deep: false,
             load: false,
@@ -147,39 +147,41 @@ describe('a log directory of many partitions', () => {
     'is listed, and its checkpoints are opened, equally often at two sizes by %s',
     async (_, job) => {
       const costOf = async (count: number) => {
-        const [root, counting] = [broker(count), new CountingFileSystem()]
-        await job(counting.fs, root, count)
+        const [logDir, counting] = [broker(count), new CountingFileSystem()]
+        await job(counting.fs, logDir, count)
         return counting.calls
           .filter(({ name }) => ['open', 'readFile', 'list', 'entries'].includes(name))
-          .filter(({ path }) => path === root || path.includes('offset-checkpoint'))
-          .map(({ name, path }) => (path === root ? name : `${name} ${basename(path)}`))
+          .filter(({ path }) => path === logDir || path.includes('offset-checkpoint'))
+          .map(({ name, path }) => (path === logDir ? name : `${name} ${basename(path)}`))
       }
       expect(await costOf(6)).toEqual(await costOf(2))
     },
   )
 
   it('keeps what was written to a checkpoint during an append', async () => {
-    const root = broker(1)
-    await create(diskFileSystem, root, 2, () => writeFileSync(join(root, POINTS), '0\n1\nt 0 7\n'))
-    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n3\nt 0 7\nnew 0 0\nnew 1 0\n')
-    expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(true)
+    const logDir = broker(1)
+    await create(diskFileSystem, logDir, 2, () =>
+      writeFileSync(join(logDir, POINTS), '0\n1\nt 0 7\n'),
+    )
+    expect(readFileSync(join(logDir, POINTS), 'utf8')).toBe('0\n3\nt 0 7\nnew 0 0\nnew 1 0\n')
+    expect(existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))).toBe(true)
   })
 
   it('is not marked as clean if an append cannot write the checkpoint', async () => {
-    const root = broker(1)
-    const { failure } = await create(diskFileSystem, root, 2, () =>
-      mkdirSync(join(root, `${POINTS}.tmp`, 'a'), { recursive: true }),
+    const logDir = broker(1)
+    const { failure } = await create(diskFileSystem, logDir, 2, () =>
+      mkdirSync(join(logDir, `${POINTS}.tmp`, 'a'), { recursive: true }),
     )
     expect(failure).toBeInstanceOf(StorageIoError)
-    expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(false)
+    expect(existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))).toBe(false)
   })
 
   it('shows a writer what changed before its lock, and what it wrote itself', () => {
-    const root = broker(1)
-    const session = RootSession.prepare(diskFileSystem, root, {})
-    const point = () => session.stateOf(join(root, 't-0'))?.recoveryPoint
+    const logDir = broker(1)
+    const session = LogDirSession.prepare(diskFileSystem, logDir, {})
+    const point = () => session.stateOf(join(logDir, 't-0'))?.recoveryPoint
     expect(point()).toBe(1n)
-    writeFileSync(join(root, POINTS), '0\n1\nt 0 7\n')
+    writeFileSync(join(logDir, POINTS), '0\n1\nt 0 7\n')
     session.lock()
     expect(point()).toBe(7n)
     session.writeRecoveryPoint('t-0', 3n)
@@ -204,29 +206,29 @@ describe('a repair that writes to many partitions', () => {
     ['erase', erase],
   ])('lists and parses as much at two sizes in %s', async (command, repair) => {
     const costOf = async (count: number) => {
-      const [root, { fs, calls }] = [broker(count), new CountingFileSystem()]
+      const [logDir, { fs, calls }] = [broker(count), new CountingFileSystem()]
       // Each partition adds a line, to contents that no other test has parsed.
-      writeFileSync(join(root, POINTS), `0\n1\n${command} ${count} 0\n`)
-      const indexes = namesOf(count).map((name) => join(root, name, `${'0'.repeat(20)}.index`))
+      writeFileSync(join(logDir, POINTS), `0\n1\n${command} ${count} 0\n`)
+      const indexes = namesOf(count).map((name) => join(logDir, name, `${'0'.repeat(20)}.index`))
       for (const path of indexes) rmSync(path)
       const parse = vi.spyOn(CheckpointContents, 'parse')
-      await repairEach(new Source(fs, [root]), repairOptions(fs), repair, {})
+      await repairEach(new Source(fs, [logDir]), repairOptions(fs), repair, {})
       const parsedBytes = parse.mock.calls.flatMap(([bytes, path]) =>
         path.endsWith(POINTS) ? bytes.length : [],
       )
       parse.mockRestore()
       expect(indexes.filter((path) => existsSync(path))).toEqual(indexes)
       const listings = calls.filter(
-        ({ name, path }) => path === root && ['list', 'entries'].includes(name),
+        ({ name, path }) => path === logDir && ['list', 'entries'].includes(name),
       )
       return { parsedBytes, listings: listings.length }
     }
     expect(await costOf(6)).toEqual(await costOf(2))
   })
 
-  const recover = (root: string, afterFirst: () => void, signal?: AbortSignal) =>
+  const recover = (logDir: string, afterFirst: () => void, signal?: AbortSignal) =>
     repairEach(
-      new Source(diskFileSystem, [root]),
+      new Source(diskFileSystem, [logDir]),
       repairOptions(diskFileSystem),
       recoverPartition,
       {
@@ -236,31 +238,32 @@ describe('a repair that writes to many partitions', () => {
     )
 
   it('keeps other writers out between two of them, and lets them in at the end', async () => {
-    const root = broker(2)
-    const other = RootSession.prepare(diskFileSystem, root, {})
-    const results = await recover(root, () => {
+    const logDir = broker(2)
+    const other = LogDirSession.prepare(diskFileSystem, logDir, {})
+    const results = await recover(logDir, () => {
       expect(() => other.lock()).toThrow(PartitionLockedError)
     })
     expect(results).toMatchObject([{ logEndOffset: 10n }, { logEndOffset: 10n }])
-    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n2\nt 0 10\nt 1 10\n')
+    expect(readFileSync(join(logDir, POINTS), 'utf8')).toBe('0\n2\nt 0 10\nt 1 10\n')
     other.lock()
     other.end()
   })
 
   it('writes the recovery points of the finished ones when it is aborted', async () => {
-    const root = broker(3)
+    const logDir = broker(3)
     const stop = new AbortController()
-    const recovery = recover(root, () => stop.abort(new Error('stopped')), stop.signal)
+    const recovery = recover(logDir, () => stop.abort(new Error('stopped')), stop.signal)
     await expect(recovery).rejects.toThrow('stopped')
-    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n3\nt 0 10\nt 1 1\nt 2 1\n')
-    expect(existsSync(join(root, '.lock'))).toBe(false)
+    expect(readFileSync(join(logDir, POINTS), 'utf8')).toBe('0\n3\nt 0 10\nt 1 1\nt 2 1\n')
+    expect(existsSync(join(logDir, '.lock'))).toBe(false)
   })
 
   it('removes the locks of writers that died before it', async () => {
-    const root = broker(3)
-    const locks = () => readdirSync(root).filter((name) => name.startsWith('.lock'))
-    for (const name of ['.lock', '.lock.1.new', '.lock.2.tmp']) writeFileSync(join(root, name), '')
-    await recover(root, () => expect(locks()).toEqual(['.lock']))
+    const logDir = broker(3)
+    const locks = () => readdirSync(logDir).filter((name) => name.startsWith('.lock'))
+    for (const name of ['.lock', '.lock.1.new', '.lock.2.tmp'])
+      writeFileSync(join(logDir, name), '')
+    await recover(logDir, () => expect(locks()).toEqual(['.lock']))
     expect(locks()).toEqual([])
   })
 })
@@ -273,7 +276,7 @@ describe('a checkpoint', () => {
     ['0\r\n1\r\nt\t0 25', '0\n1\nt 0 25\n'],
     ['', '0\n1\nt 0 25\n'],
   ])('of %j becomes %j', (before, after) => {
-    const path = join(temporaryFolder(), POINTS)
+    const path = join(temporaryDir(), POINTS)
     writeFileSync(path, before)
     setCheckpointedOffsets(diskFileSystem, path, new Map([['t-0', 25n]]))
     expect(readFileSync(path, 'utf8')).toBe(after)

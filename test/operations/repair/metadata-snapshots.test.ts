@@ -21,10 +21,9 @@ import { verified } from '../../support/verified.ts'
 const SNAPSHOT = '00000000000000000512-0000000003.checkpoint'
 const spoil = poke(SNAPSHOT, 1000, Buffer.from('damage'))
 /** What retention leaves: the log from offset 457, and one snapshot. */
-const retained: Change = (folder) => {
-  for (const name of readdirSync(folder))
-    if (Number.parseInt(name) < 457) rmSync(join(folder, name))
-  writeFileSync(join(folder, 'leader-epoch-checkpoint'), '0\n2\n3 457\n4 567\n')
+const retained: Change = (dir) => {
+  for (const name of readdirSync(dir)) if (Number.parseInt(name) < 457) rmSync(join(dir, name))
+  writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n2\n3 457\n4 567\n')
 }
 
 let disks: string

@@ -2,7 +2,10 @@ import { readFileSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Recover from '../../../src/commands/recover.ts'
-import { type RecoverOptions, recoverPartition } from '../../../src/operations/repair/recover.ts'
+import {
+  type PartitionRecoveryOptions,
+  recoverPartition,
+} from '../../../src/operations/repair/recover.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { hasWork, type RepairResult } from '../../../src/operations/repair/result.ts'
 import { truncatePartition } from '../../../src/operations/repair/truncate.ts'
@@ -22,7 +25,7 @@ import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { DAMAGES, DIRS, killedDozen, POINTS } from '../../support/folders/dozen-partitions.ts'
 import { CLEAN_MARKER, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
 import { logsOf, NOW, nth } from '../../support/folders/written-replicas.ts'
 import { needLinux } from '../../support/linux.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -30,11 +33,11 @@ import { runCommand } from '../../support/run-command.ts'
 type Change = (fs: FaultFileSystem) => void
 
 const dir = nth(DIRS, 0)
-const target = { dir, shown: dir }
+const target = { dir, displayPath: dir }
 const EPOCHS = join(dir, 'leader-epoch-checkpoint')
 const OWN_FILES = new RegExp(`^${dir}/[^/]+$`)
 
-const recover = (fs: FaultFileSystem, own: Partial<RecoverOptions> = {}): RepairResult =>
+const recover = (fs: FaultFileSystem, own: Partial<PartitionRecoveryOptions> = {}): RepairResult =>
   recoverPartition(target, repairOptions(fs, { acceptLoss: true, ...own }))
 const END = recover(killedDozen(), { dryRun: true }).logEndOffset
 
@@ -95,7 +98,7 @@ describe('after a crash', () => {
     expect(recover(killed(forgetful)).backup).not.toBeNull()
   })
 
-  it.each<[string, Change, Partial<RecoverOptions>?]>([
+  it.each<[string, Change, Partial<PartitionRecoveryOptions>?]>([
     ['a torn end', (fs) => DAMAGES['a torn end'](fs, dir)],
     ['a lost end', (fs) => DAMAGES['a lost end'](fs, dir)],
     ['a leader epoch beyond the end', newEpochAt(END + 1n)],
@@ -166,7 +169,7 @@ describe('on the disk of a killed Kafka', () => {
     )
     truncateSync(nth(files, 2), 7000)
     for (const file of files) truncateSync(file, 12 * 2 ** 18)
-    const before = folderBytes(ledger)
+    const before = dirBytes(ledger)
     const run = await runCommand(Recover, [ledger, '--json', '--yes', ...FLAGS])
     const backup = (JSON.parse(run.stdout) as RepairResult).backup ?? ''
     const { files: entries } = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8')) as {
@@ -178,7 +181,7 @@ describe('on the disk of a killed Kafka', () => {
     expect(large).toContainEqual(expect.stringMatching(/index/))
     for (const name of large) expect(usedBytes(join(backup, name))).toBeLessThan(2 ** 16)
     restoreBackup(backup, repairOptions(diskFileSystem))
-    expect(folderBytes(ledger)).toEqual(before)
+    expect(dirBytes(ledger)).toEqual(before)
     for (const file of files) expect(usedBytes(file)).toBeLessThan(2 ** 16)
   })
 })

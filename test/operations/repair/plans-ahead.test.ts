@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { describe, expect, test, vi } from 'vitest'
 import { repairEach, type RepairObservers } from '../../../src/operations/repair/each.ts'
-import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
+import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
 import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import {
@@ -26,7 +26,7 @@ import {
   ROOT,
 } from '../../support/folders/dozen-partitions.ts'
 import { appendRecord, durable, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { logsOf, nth } from '../../support/folders/written-replicas.ts'
 import { partOfRow } from '../../support/part.ts'
 
@@ -34,7 +34,7 @@ const HIGH_WATERMARKS = join(ROOT, REPLICATION_OFFSET_CHECKPOINT_NAME)
 
 type Kind = typeof RECOVERY
 
-interface Run extends Partial<RecoverOptions> {
+interface Run extends Partial<PartitionRecoveryOptions> {
   readonly paths?: readonly string[]
   readonly observers?: RepairObservers
   /** Each partition gets the whole repair. */
@@ -284,13 +284,13 @@ describe('recover of many partitions', () => {
 })
 
 describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
-  async function repairOnDisk(folder: string, run: Run) {
-    const paths = ['a', 'b'].map((name) => join(folder, name))
-    for (const [i, root] of paths.entries()) {
-      rmSync(root, { recursive: true, force: true })
+  async function repairOnDisk(dir: string, run: Run) {
+    const paths = ['a', 'b'].map((name) => join(dir, name))
+    for (const [i, logDir] of paths.entries()) {
+      rmSync(logDir, { recursive: true, force: true })
       const memory = (i === 0 ? killedDozen : closedDozen)(ALL_DAMAGES)
       for (const path of Object.keys(memory.contents())) {
-        const copy = root + path.slice(ROOT.length)
+        const copy = logDir + path.slice(ROOT.length)
         mkdirSync(dirname(copy), { recursive: true })
         writeFileSync(copy, memory.readFile(path, Infinity))
       }
@@ -301,7 +301,7 @@ describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
       { ...kind, repair },
       { ...run, paths, acceptLoss: true },
     )
-    const files = readdirSync(folder, { recursive: true, withFileTypes: true })
+    const files = readdirSync(dir, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => join(parentPath, name))
     const contents = Object.fromEntries(files.map((path) => [path, readFileSync(path, 'hex')]))
@@ -312,9 +312,9 @@ describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
     'gives the same with one thread and with four, with dryRun %s',
     { timeout: 120_000 },
     async (dryRun) => {
-      const folder = temporaryFolder()
-      const whole = await repairOnDisk(folder, { dryRun, isWhole: true })
-      const alone = await repairOnDisk(folder, { dryRun, threads: 1 })
+      const dir = temporaryDir()
+      const whole = await repairOnDisk(dir, { dryRun, isWhole: true })
+      const alone = await repairOnDisk(dir, { dryRun, threads: 1 })
       expect(alone.found).toEqual(whole.found)
 
       // The command waits for the workers to end, so that they make its plans.
@@ -322,7 +322,7 @@ describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
       const onWorker = (worker: Worker): void => void exits.push(once(worker, 'exit'))
       process.on('worker', onWorker)
       const between: RepairObservers['between'] = async () => void (await Promise.all(exits))
-      const helped = await repairOnDisk(folder, { dryRun, threads: 4, observers: { between } })
+      const helped = await repairOnDisk(dir, { dryRun, threads: 4, observers: { between } })
       process.off('worker', onWorker)
       expect(exits).toHaveLength(3)
       expect(helped.ownCount).toBeLessThan(alone.ownCount / 2)

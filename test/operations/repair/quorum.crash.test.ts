@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { METADATA_FOLDER, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { planRevival } from '../../../src/operations/repair/quorum/plan.ts'
 import { type QuorumRevival, reviveQuorum } from '../../../src/operations/repair/quorum/revive.ts'
 import { backupsIn } from '../../../src/sources/locate/backup-manifests.ts'
@@ -13,18 +13,18 @@ import { filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { verified } from '../../support/verified.ts'
 
-const DIR = `/node-3/${METADATA_FOLDER}`
+const DIR = `/node-3/${METADATA_DIR_NAME}`
 const OWN_FILES = /^\/node-3\/[^/]+\/[^/]+(?<!\.tmp)$/
 
 /** The last segments and snapshots of two nodes. */
 function disks(): FaultFileSystem {
   const [top, fs] = [threeNodes(), new FaultFileSystem()]
   for (const [node, start] of Object.entries({ 'node-1': 457, 'node-3': 375 })) {
-    fs.makeDirectory(`/${node}/${METADATA_FOLDER}`)
-    const names = readdirSync(join(top, node, METADATA_FOLDER)).filter(
+    fs.makeDirectory(`/${node}/${METADATA_DIR_NAME}`)
+    const names = readdirSync(join(top, node, METADATA_DIR_NAME)).filter(
       (name) => !(Number.parseInt(name) < start),
     )
-    for (const file of ['meta.properties', ...names.map((name) => `${METADATA_FOLDER}/${name}`)])
+    for (const file of ['meta.properties', ...names.map((name) => `${METADATA_DIR_NAME}/${name}`)])
       replaceFile(fs, `/${node}/${file}`, readFileSync(join(top, node, file)))
   }
   fs.syncDirectory('/')

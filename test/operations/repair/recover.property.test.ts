@@ -9,8 +9,8 @@ import type { RepairOptions } from '../../../src/operations/repair/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { partitionFixture, RECOVERY_NOW } from '../../support/fixtures.ts'
 import { applyHarm, harm } from '../../support/folders/harm.ts'
-import { folderBytes, restored } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes, restored } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const fixture = partitionFixture('crash/ledger-0')
@@ -26,7 +26,7 @@ const options: RepairOptions = {
 
 function recover(dir: string, dryRun: boolean): RepairResult | RepairRefusedError {
   try {
-    return recoverPartition({ dir, shown: dir }, { ...options, dryRun })
+    return recoverPartition({ dir, displayPath: dir }, { ...options, dryRun })
   } catch (error) {
     if (!(error instanceof RepairRefusedError)) throw error
     return error
@@ -39,20 +39,20 @@ it(
   async () => {
     await fc.assert(
       fc.property(fc.array(harm, { minLength: 1, maxLength: 3 }), (harms) => {
-        const dir = join(temporaryFolder(), 'ledger-0')
+        const dir = join(temporaryDir(), 'ledger-0')
         cpSync(fixture.folder, dir, { recursive: true })
         for (const each of harms) applyHarm(dir, each)
-        const before = folderBytes(dir)
+        const before = dirBytes(dir)
         const foretold = recover(dir, true)
-        expect(folderBytes(dir)).toEqual(before)
+        expect(dirBytes(dir)).toEqual(before)
         const done = recover(dir, false)
         if (done instanceof RepairRefusedError) {
           expect(foretold).toBeInstanceOf(RepairRefusedError)
-          expect(folderBytes(dir)).toEqual(before)
+          expect(dirBytes(dir)).toEqual(before)
           return
         }
         expect({ ...foretold, dryRun: 0, backup: 0 }).toEqual({ ...done, dryRun: 0, backup: 0 })
-        const after = folderBytes(dir)
+        const after = dirBytes(dir)
         for (const { file, sizeAfter } of done.filesChanged) {
           const hex = after[file.slice(dir.length + 1)]
           expect(hex === undefined ? null : hex.length / 2).toBe(sizeAfter)

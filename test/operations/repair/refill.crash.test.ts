@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
   flip,
@@ -45,8 +45,8 @@ function refill(fs: FaultFileSystem, acceptLoss: boolean): Buffer {
     acceptLoss,
   }
   refillPartition(
-    { dir: DIR, shown: DIR },
-    [new Replica(fs, { dir: OTHER, shown: OTHER })],
+    { dir: DIR, displayPath: DIR },
+    [new LogCopy(fs, { dir: OTHER, displayPath: OTHER })],
     options,
   )
   return logBytes(DIR, fs)

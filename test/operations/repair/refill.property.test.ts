@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { type FileSystem, replaceFile } from '../../../src/storage/index.ts'
 import { FaultFileSystem, seededRandom } from '../../support/fault-file-system.ts'
@@ -114,9 +114,9 @@ function check(seed: number): void {
       dryRun: false,
     }
     const others = DIRS.filter((each) => each !== dir).map(
-      (each) => new Replica(fs, { dir: each, shown: each }),
+      (each) => new LogCopy(fs, { dir: each, displayPath: each }),
     )
-    const { backup } = refillPartition({ dir, shown: dir }, others, options)
+    const { backup } = refillPartition({ dir, displayPath: dir }, others, options)
     expect(logBytes(dir, fs).equals(original), dir).toBe(true)
     expect(
       verified([dir], { fileSystem: fs }).findings.filter(({ severity }) => severity !== 'info'),

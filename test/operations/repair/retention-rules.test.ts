@@ -8,7 +8,7 @@ import {
 const PLAIN: RetentionFacts = {
   topic: 'orders',
   named: 'no',
-  isSetAside: false,
+  isRetired: false,
   isTiered: false,
   compaction: undefined,
   own: {},
@@ -23,7 +23,7 @@ it.each<[Partial<RetentionFacts>, string]>([
   [{}, 'delete 10 20'],
   [{ wanted: {} }, 'delete -1 -1'],
   [{ own: { 'retention.ms': '-1' } }, 'delete 10 20'],
-  [{ isSetAside: true, named: 'topic' }, 'set-aside'],
+  [{ isRetired: true, named: 'topic' }, 'set-aside'],
   [{ isTiered: true }, 'tiered'],
   [{ isTiered: true, named: 'directory' }, 'tiered'],
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { PartitionLockedError } from '../../../src/base/errors.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import type { RepairOptions } from '../../../src/operations/repair/run.ts'
 import { truncatePartition } from '../../../src/operations/repair/truncate.ts'
-import { PartitionLock, replaceFile, RootSession } from '../../../src/storage/index.ts'
+import { PartitionLock, replaceFile, LogDirSession } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
   appendRecord,
@@ -44,7 +44,7 @@ describe.each<
   test.each<[string, (fs: FaultFileSystem) => unknown, string]>([
     ['appends a record', (fs) => appendRecord(fs), 'was written to'],
     ['locks the partition', (fs) => PartitionLock.acquire(fs, DIR), 'open for writing'],
-    ['locks the log directory', (fs) => RootSession.begin(fs, '/data', {}), 'process'],
+    ['locks the log directory', (fs) => LogDirSession.begin(fs, '/data', {}), 'process'],
   ])('%s', (_, disturb, message) => {
     const fs = closedDisk()
     prepare?.(repairOptions(fs))
@@ -76,7 +76,7 @@ test('the backup stays if another writer takes the partition after segments were
     if (operation === 'remove' && path === '/data/.lock') lock ??= PartitionLock.acquire(fs, DIR)
   }
   expect(() =>
-    refillPartition(TARGET, [new Replica(fs, { dir, shown: dir })], repairOptions(fs)),
+    refillPartition(TARGET, [new LogCopy(fs, { dir, displayPath: dir })], repairOptions(fs)),
   ).toThrow(PartitionLockedError)
   expect(logBytes(DIR, fs)).not.toEqual(damaged)
   lock?.release()

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { salvagePartition, type SalvageResult } from '../../../src/operations/repair/salvage.ts'
-import { RecordReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/sources/read/record-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   LOG_OVERHEAD_BYTES,
@@ -12,7 +12,7 @@ import {
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { isTaken } from '../../support/part.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
@@ -62,7 +62,7 @@ function places(): readonly Place[] {
 }
 
 function writePartition(all: readonly Place[]): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   mkdirSync(dir)
   for (const name of new Set(all.map((place) => place.name))) writeLog(dir, all, name)
   const end = (all.at(-1)?.last ?? 0n) + 1n
@@ -78,7 +78,7 @@ function writeLog(dir: string, all: readonly Place[], name: string): void {
 }
 
 const salvage = (dir: string, dryRun: boolean): SalvageResult =>
-  salvagePartition({ dir, shown: dir }, join(temporaryFolder(), 'orders-0'), {
+  salvagePartition({ dir, displayPath: dir }, join(temporaryDir(), 'orders-0'), {
     fs: diskFileSystem,
     config: {},
     now: 0n,
@@ -89,7 +89,7 @@ const salvage = (dir: string, dryRun: boolean): SalvageResult =>
 
 /** What `read --skip-damaged` prints: the offset of each record. */
 function offsetsRead(dir: string): readonly bigint[] {
-  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read({ corrects: true })
+  const pass = new ListingReader(logPlace({ fs: diskFileSystem, dir })).read({ corrects: true })
   const offsets: bigint[] = []
   try {
     for (let event = pass.next(); event !== undefined; event = pass.next()) {
@@ -109,11 +109,11 @@ function flipped(bytes: Buffer, bit: number): Buffer {
 }
 
 it('finds nothing false in partitions that brokers wrote', () => {
-  const root = join(FIXTURES, 'broker-4.1.0')
-  const partitions = readdirSync(root).filter((name) => /-\d+$/.test(name))
+  const logDir = join(FIXTURES, 'broker-4.1.0')
+  const partitions = readdirSync(logDir).filter((name) => /-\d+$/.test(name))
   expect(partitions.length).toBeGreaterThan(10)
   for (const name of partitions) {
-    const dir = join(root, name)
+    const dir = join(logDir, name)
     expect({ name, ...salvage(dir, true) }).toMatchObject({
       name,
       lostBytes: [],

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { RepairRefusedError } from '../../../src/sources/start-checks/refusal.ts'
 import { reindexPartition, type ReindexOptions } from '../../../src/operations/repair/reindex.ts'
-import { onDisk } from '../../../src/operations/repair/run.ts'
+import { openRepairOptions } from '../../../src/operations/repair/run.ts'
 import { repairTarget } from '../../../src/operations/repair/target.ts'
 import {
   diskFileSystem,
@@ -13,11 +13,11 @@ import {
   readPartitionMetadata,
 } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
-const OPTIONS: ReindexOptions = onDisk({
+const OPTIONS: ReindexOptions = openRepairOptions({
   config: {},
   now: 1_767_225_600_000n,
   dryRun: false,
@@ -34,13 +34,13 @@ const CHECKPOINTS = [
 ]
 
 /** A log directory with some partitions, and its checkpoints. */
-function copyRoot(...partitions: readonly string[]): string {
-  const root = join(temporaryFolder(), 'root')
-  mkdirSync(root)
+function copyLogDir(...partitions: readonly string[]): string {
+  const logDir = join(temporaryDir(), 'root')
+  mkdirSync(logDir)
   for (const name of [...partitions, 'meta.properties', ...CHECKPOINTS]) {
-    cpSync(join(ROOT, name), join(root, name), { recursive: true })
+    cpSync(join(ROOT, name), join(logDir, name), { recursive: true })
   }
-  return root
+  return logDir
 }
 
 /** Ways in which a small text file ends up: cut, NULs of a power loss, foreign bytes, a changed byte. */
@@ -79,8 +79,8 @@ function others(dir: string, but: string): Record<string, string> {
 
 describe('leader-epoch-checkpoint', () => {
   test('that cannot be read is rebuilt from the batches, whatever is in it', async () => {
-    const root = copyRoot('payments-0')
-    const dir = join(root, 'payments-0')
+    const logDir = copyLogDir('payments-0')
+    const dir = join(logDir, 'payments-0')
     const original = readFileSync(join(dir, EPOCHS))
     const rebuilt = (): Buffer => {
       reindexPartition(repairTarget(dir), OPTIONS)
@@ -100,7 +100,7 @@ describe('leader-epoch-checkpoint', () => {
   })
 
   test('that is missing is restored as it was', () => {
-    const dir = join(copyRoot('payments-0'), 'payments-0')
+    const dir = join(copyLogDir('payments-0'), 'payments-0')
     const original = readFileSync(join(dir, EPOCHS))
     diskFileSystem.remove(join(dir, EPOCHS))
     const result = reindexPartition(repairTarget(dir), OPTIONS)
@@ -116,41 +116,41 @@ describe('partition.metadata', () => {
     readPartitionMetadata(diskFileSystem, join(ROOT, name, METADATA)).topicId
 
   test('that cannot be read gets the id of another partition of the topic', async () => {
-    const root = copyRoot('keyed-0', 'keyed-1', 'payments-0')
-    const path = join(root, 'keyed-0', METADATA)
+    const logDir = copyLogDir('keyed-0', 'keyed-1', 'payments-0')
+    const path = join(logDir, 'keyed-0', METADATA)
     const original = readFileSync(path)
-    const before = others(root, 'keyed-0/partition.metadata')
+    const before = others(logDir, 'keyed-0/partition.metadata')
     await fc.assert(
       fc.property(damaged(original), (bytes) => {
         writeFileSync(path, bytes)
         const valid = isReadable(() => readPartitionMetadata(diskFileSystem, path))
-        reindexPartition(repairTarget(join(root, 'keyed-0')), OPTIONS)
+        reindexPartition(repairTarget(join(logDir, 'keyed-0')), OPTIONS)
         expect(readFileSync(path)).toEqual(valid ? bytes : original)
       }),
       { numRuns: runs(8) },
     )
-    expect(others(root, 'keyed-0/partition.metadata')).toEqual(before)
+    expect(others(logDir, 'keyed-0/partition.metadata')).toEqual(before)
   })
 
   test('takes the id that was looked up before that of a sibling', () => {
-    const root = copyRoot('keyed-0', 'keyed-1')
-    writeFileSync(join(root, 'keyed-0', METADATA), '')
+    const logDir = copyLogDir('keyed-0', 'keyed-1')
+    writeFileSync(join(logDir, 'keyed-0', METADATA), '')
     const topicIdOf = (_: string | undefined, topic: string): string | undefined =>
       topic === 'keyed' ? idOf('payments-0') : undefined
-    reindexPartition(repairTarget(join(root, 'keyed-0')), { ...OPTIONS, topicIdOf })
-    const { topicId } = readPartitionMetadata(diskFileSystem, join(root, 'keyed-0', METADATA))
+    reindexPartition(repairTarget(join(logDir, 'keyed-0')), { ...OPTIONS, topicIdOf })
+    const { topicId } = readPartitionMetadata(diskFileSystem, join(logDir, 'keyed-0', METADATA))
     expect(topicId).toBe(idOf('payments-0'))
   })
 
   test('whose id is unknown is left as it is, and so is everything else', () => {
-    const root = copyRoot('payments-0')
-    const dir = join(root, 'payments-0')
+    const logDir = copyLogDir('payments-0')
+    const dir = join(logDir, 'payments-0')
     writeFileSync(join(dir, METADATA), '')
     writeFileSync(join(dir, EPOCHS), Buffer.alloc(20))
-    const before = others(root, '')
+    const before = others(logDir, '')
     expect(() => reindexPartition(repairTarget(dir), OPTIONS)).toThrow(RepairRefusedError)
     expect(() => reindexPartition(repairTarget(dir), OPTIONS)).toThrow(/names the topic id/)
-    expect(others(root, '')).toEqual(before)
+    expect(others(logDir, '')).toEqual(before)
   })
 })
 
@@ -158,22 +158,22 @@ describe('a checkpoint of the log directory', () => {
   it.each(CHECKPOINTS)(
     '%s that cannot be read is rebuilt, and the damaged one is kept',
     async (name) => {
-      const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')
-      const path = join(root, name)
+      const logDir = copyLogDir('keyed-0', 'payments-0', 'trimmed-0')
+      const path = join(logDir, name)
       const original = readFileSync(path)
       await fc.assert(
         fc.property(damaged(original), (bytes) => {
           writeFileSync(path, bytes)
           const valid = isReadable(() => readOffsetCheckpoint(diskFileSystem, path))
-          reindexPartition(repairTarget(join(root, 'keyed-0')), OPTIONS)
+          reindexPartition(repairTarget(join(logDir, 'keyed-0')), OPTIONS)
           if (valid) {
             expect(readFileSync(path)).toEqual(bytes)
             return
           }
           const known = readOffsetCheckpoint(diskFileSystem, path)
-          for (const folder of known.keys()) expect(existsSync(join(root, folder))).toBe(true)
-          const kept = readdirSync(root).filter((each) => each.startsWith(`${name}.kafkats-cut-`))
-          expect(kept.some((each) => readFileSync(join(root, each)).equals(bytes))).toBe(true)
+          for (const dir of known.keys()) expect(existsSync(join(logDir, dir))).toBe(true)
+          const kept = readdirSync(logDir).filter((each) => each.startsWith(`${name}.kafkats-cut-`))
+          expect(kept.some((each) => readFileSync(join(logDir, each)).equals(bytes))).toBe(true)
         }),
         { numRuns: runs(8) + 1, examples: [[original]] },
       )
@@ -181,17 +181,17 @@ describe('a checkpoint of the log directory', () => {
   )
 
   test('keeps the lines that are whole, and recovers every partition from its start', () => {
-    const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')
+    const logDir = copyLogDir('keyed-0', 'payments-0', 'trimmed-0')
     for (const name of CHECKPOINTS) {
-      const text = readFileSync(join(root, name), 'utf8')
+      const text = readFileSync(join(logDir, name), 'utf8')
       // One line is not a line of a checkpoint; another partition does not exist.
-      writeFileSync(join(root, name), `${text}aa\nkeyed 7 12\n`)
+      writeFileSync(join(logDir, name), `${text}aa\nkeyed 7 12\n`)
     }
-    reindexPartition(repairTarget(join(root, 'keyed-0')), OPTIONS)
+    reindexPartition(repairTarget(join(logDir, 'keyed-0')), OPTIONS)
     const read = (name: string): Record<string, bigint> =>
-      Object.fromEntries(readOffsetCheckpoint(diskFileSystem, join(root, name)))
+      Object.fromEntries(readOffsetCheckpoint(diskFileSystem, join(logDir, name)))
     expect(read('log-start-offset-checkpoint')).toEqual({ 'trimmed-0': 137n })
-    const logs = readdirSync(join(root, 'trimmed-0')).filter((name) => name.endsWith('.log'))
+    const logs = readdirSync(join(logDir, 'trimmed-0')).filter((name) => name.endsWith('.log'))
     const firstBase = BigInt((logs.sort()[0] ?? '').slice(0, 20))
     expect(read('recovery-point-offset-checkpoint')).toEqual({
       'keyed-0': 0n,
@@ -212,15 +212,15 @@ describe('a checkpoint of the log directory', () => {
 })
 
 test('a dry run reports what it would rebuild and touches nothing', () => {
-  const root = copyRoot('keyed-0', 'keyed-1')
-  const dir = join(root, 'keyed-0')
+  const logDir = copyLogDir('keyed-0', 'keyed-1')
+  const dir = join(logDir, 'keyed-0')
   writeFileSync(join(dir, EPOCHS), Buffer.alloc(20))
   writeFileSync(join(dir, METADATA), '')
-  writeFileSync(join(root, 'replication-offset-checkpoint'), '0\nx')
-  const before = others(root, '')
+  writeFileSync(join(logDir, 'replication-offset-checkpoint'), '0\nx')
+  const before = others(logDir, '')
   const result = reindexPartition(repairTarget(dir), { ...OPTIONS, dryRun: true })
-  expect(others(root, '')).toEqual(before)
-  const names = result.filesChanged.map(({ file }) => file.slice(root.length + 1))
+  expect(others(logDir, '')).toEqual(before)
+  const names = result.filesChanged.map(({ file }) => file.slice(logDir.length + 1))
   expect(names).toEqual(
     expect.arrayContaining([
       'replication-offset-checkpoint',

@@ -2,7 +2,7 @@ import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
-import { onDisk } from '../../../src/operations/repair/run.ts'
+import { openRepairOptions } from '../../../src/operations/repair/run.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 
 test('a compacted log without its indexes takes its place, and nothing ends in .swap', () => {
@@ -10,6 +10,6 @@ test('a compacted log without its indexes takes its place, and nothing ends in .
   const log = join(dir, '00000000000000000000.log')
   cpSync(log, `${log}.swap`)
   const options = { config: {}, now: 0n, dryRun: false, backup: false, brokerIsStopped: false }
-  recoverPartition({ dir, shown: dir }, onDisk(options))
+  recoverPartition({ dir, displayPath: dir }, openRepairOptions(options))
   expect(readdirSync(dir).filter((name) => name.endsWith('.swap'))).toEqual([])
 })

@@ -4,26 +4,26 @@ import { basename, join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
-import { RepairThreads } from '../../../src/operations/repair/threads.ts'
+import { ChecksumThreads } from '../../../src/operations/repair/threads.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
 
 const SOURCES = [
   'broker-4.1.0/orders-none-0',
   'damaged/flip-mid-segment/before/ledger-0',
   'damaged/torn-tail/before/ledger-0',
 ]
-const open: RepairThreads[] = []
+const open: ChecksumThreads[] = []
 
 afterEach(() => {
   for (const threads of open.splice(0)) threads.close()
 })
 
-function start(dir: string, recoveryPoint = 0n): RepairThreads {
-  const threads = RepairThreads.start(dir, {
+function start(dir: string, recoveryPoint = 0n): ChecksumThreads {
+  const threads = ChecksumThreads.start(dir, {
     fs: diskFileSystem,
     threads: 2,
     recoveryPoint,
@@ -36,7 +36,7 @@ function start(dir: string, recoveryPoint = 0n): RepairThreads {
 }
 
 /** Resolves when the workers have done every chunk, and have ended. */
-async function startAndFinish(dir: string): Promise<RepairThreads> {
+async function startAndFinish(dir: string): Promise<ChecksumThreads> {
   const starts = vi.spyOn(OptionalWorkers.prototype, 'start')
   const threads = start(dir)
   const workers = starts.mock.results.flatMap((it) => (it.type === 'return' ? it.value : []))
@@ -68,7 +68,7 @@ async function recovered(
     if (!(error instanceof KafkatsError)) throw error
     findings = error.message
   }
-  return { findings, files: folderBytes(dir) }
+  return { findings, files: dirBytes(dir) }
 }
 
 describe.each(SOURCES)('%s', (source) => {

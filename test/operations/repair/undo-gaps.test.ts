@@ -3,15 +3,15 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import Restore from '../../../src/commands/restore.ts'
 import Retain from '../../../src/commands/retain.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { writeReplica } from '../../support/folders/written-replicas.ts'
 import { runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 async function retainedTwice(isInLogDirectory = false) {
-  const dir = join(temporaryFolder(), 'events-0')
-  const written = writeReplica(join(temporaryFolder(), 'a/events-0'), { segmentBytes: 1000 })
+  const dir = join(temporaryDir(), 'events-0')
+  const written = writeReplica(join(temporaryDir(), 'a/events-0'), { segmentBytes: 1000 })
   cpSync(written, dir, { recursive: true })
   if (isInLogDirectory) cpSync(dirname(written), dirname(dir), { recursive: true })
   for (const bytes of [6000, 2000])
@@ -25,7 +25,7 @@ async function retainedTwice(isInLogDirectory = false) {
   const [older = '', newer = ''] = readdirSync(dir)
     .filter((name) => name.startsWith('kafkats-cut'))
     .map((name) => join(dir, name))
-  return { dir, older, newer, original: folderBytes(written) }
+  return { dir, older, newer, original: dirBytes(written) }
 }
 
 /** Makes it the backup of a release that did not write the field. */
@@ -42,7 +42,7 @@ test('an older backup is refused with the command that restores the newer one', 
   expect(exitStatus).toBe(1)
   expect((await runLine(/"kafkats (restore .*)"/.exec(stderr)?.[1] ?? '')).exitStatus).toBe(0)
   expect((await runCommand(Restore, [older])).exitStatus).toBe(0)
-  expect(folderBytes(dir)).toEqual(original)
+  expect(dirBytes(dir)).toEqual(original)
 })
 
 test('an older backup leaves a gap if the newer one is gone', async () => {
@@ -77,6 +77,6 @@ test.each([
     expect(output).toMatch(/offsets \d+ to \d+ are missing/)
     expect(exitStatus).toBe(status)
     expect((await runCommand(Restore, [newer])).exitStatus).toBe(0)
-    expect(folderBytes(dir)).toEqual(original)
+    expect(dirBytes(dir)).toEqual(original)
   },
 )

@@ -11,7 +11,7 @@ import { truncatePartition, type TruncateGoal } from '../../../src/operations/re
 import { restoreBackup, RestoreRefusedError } from '../../../src/operations/repair/undo.ts'
 import { OffsetOutOfRangeError } from '../../../src/base/errors.ts'
 import { RepairRefusedError } from '../../../src/sources/start-checks/refusal.ts'
-import { readRootState } from '../../../src/storage/index.ts'
+import { readLogDirState } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
   closedDisk,
@@ -95,7 +95,7 @@ function repaired(fs: FaultFileSystem, names: readonly Name[]): string[] {
 }
 
 function stateOf(fs: FaultFileSystem) {
-  const { logStartOffset, highWatermark } = readRootState(fs, DIR) ?? {}
+  const { logStartOffset, highWatermark } = readLogDirState(fs, DIR) ?? {}
   return { files: filesOf(fs, /events-0/), logStartOffset, highWatermark }
 }
 

@@ -7,7 +7,7 @@ import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
-import { Replica } from '../../../src/operations/repair/refill/replica.ts'
+import { LogCopy } from '../../../src/operations/repair/refill/replica.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { retainPartition } from '../../../src/operations/repair/retain.ts'
@@ -106,7 +106,11 @@ const REPAIRS: Record<string, Repair> = {
       flip(nth(storedBatches(DIR, fs), 1), 70, 0, fs)
     },
     run: (fs) =>
-      refillPartition(TARGET, [new Replica(fs, { dir: OTHER, shown: OTHER })], repairOptions(fs)),
+      refillPartition(
+        TARGET,
+        [new LogCopy(fs, { dir: OTHER, displayPath: OTHER })],
+        repairOptions(fs),
+      ),
   },
   reindex: {
     damage: (fs) => {

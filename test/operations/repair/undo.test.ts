@@ -4,11 +4,11 @@ import { compactPartition } from '../../../src/operations/repair/compact.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
-import { readManifest } from '../../../src/sources/locate/backup-manifests.ts'
+import { readBackupManifest } from '../../../src/sources/locate/backup-manifests.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { retainPartition } from '../../../src/operations/repair/retain.ts'
 import { truncatePartition } from '../../../src/operations/repair/truncate.ts'
-import { readRootState, replaceFile, storageIoError } from '../../../src/storage/index.ts'
+import { readLogDirState, replaceFile, storageIoError } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
   appendRecord,
@@ -51,7 +51,7 @@ function expectRefused(fs: FaultFileSystem, message = 'was written to after'): v
 test('refuses a manifest that does not account for all bytes of a file', () => {
   const fs = closedDisk()
   truncate(fs)
-  const manifest = readManifest(fs, BACKUP)
+  const manifest = readBackupManifest(fs, BACKUP)
   const files = manifest.files.map((entry) => ({ ...entry, from: 0 }))
   replaceFile(fs, `${BACKUP}/manifest.json`, Buffer.from(JSON.stringify({ ...manifest, files })))
   expectRefused(fs, 'does not account for all bytes of 00000000000000000000.log')
@@ -187,7 +187,7 @@ describe('after an interrupted repair', () => {
       recoverPartition(TARGET, { ...repairOptions(fs), recoveryPoint: 0n, acceptLoss: true })
     }, /^truncate .*\.log$/)
     restoreBackup(BACKUP, repairOptions(fs))
-    expect(readRootState(fs, DIR)).toMatchObject({ recoveryPoint: 0n, cleanShutdown: false })
+    expect(readLogDirState(fs, DIR)).toMatchObject({ recoveryPoint: 0n, cleanShutdown: false })
     expect(fs.list(DIR)).toContain('.lock')
   })
 })

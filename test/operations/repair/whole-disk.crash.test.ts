@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { copyEach } from '../../../src/operations/copy/each.ts'
 import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
-import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
+import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
 import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { backupsIn } from '../../../src/sources/locate/backup-manifests.ts'
@@ -65,7 +65,7 @@ async function powerLosses(fs: FaultFileSystem, run: Run): Promise<Map<string, F
 }
 
 const repairAll =
-  (kind: typeof REINDEXING, own: Partial<RecoverOptions> = {}): Run =>
+  (kind: typeof REINDEXING, own: Partial<PartitionRecoveryOptions> = {}): Run =>
   async (fs) => {
     const options = repairOptions(fs, { acceptLoss: true, ...own })
     const results = await repairEach(new Source(fs, [ROOT]), options, kind.repair, {}, { kind })

@@ -1,8 +1,8 @@
 import { basename, dirname } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { Consequences } from '../../../src/operations/groups/consequences.ts'
+import { ConsumerImpact } from '../../../src/operations/groups/consequences.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
-import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
+import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
 import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
@@ -27,10 +27,10 @@ function repairAll(
     locksEach = false,
     plansAhead = true,
     ...own
-  }: Partial<RecoverOptions> & { locksEach?: boolean; plansAhead?: boolean } = {},
+  }: Partial<PartitionRecoveryOptions> & { locksEach?: boolean; plansAhead?: boolean } = {},
 ) {
   const options = repairOptions(fs, { acceptLoss: true, ...own })
-  const observers = { consequences: new Consequences() }
+  const observers = { consequences: new ConsumerImpact() }
   const repair: Kind['repair'] = (target, given) => {
     const result = kind.repair(target, given)
     return kind.inspect?.(result, target, given) ?? result
@@ -103,7 +103,7 @@ describe('recover after a kill', () => {
     const openDisk = fs.openDisk.bind(fs)
     fs.openDisk = (path) =>
       Object.assign(openDisk(path) ?? expect.unreachable(), {
-        holds: (dir: string) => dir !== DIRS[5],
+        contains: (dir: string) => dir !== DIRS[5],
       })
     const operations = record(fs)
     await repairAll(fs, RECOVERY)

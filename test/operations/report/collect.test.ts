@@ -2,12 +2,12 @@ import { dirname } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
 import { OpenedSource } from '../../../src/sources/mount/open-source.ts'
-import { resultOf } from '../../../src/sources/operation.ts'
+import { walkToEndSync } from '../../../src/sources/operation.ts'
 import { collectReport } from '../../../src/operations/report/collect.ts'
 import { partitionPicture } from '../../../src/operations/report/partition.ts'
 import { WatchedLog } from '../../../src/operations/report/watched-log.ts'
 import { logBytesIn } from '../../../src/operations/summary/log-bytes.ts'
-import { topicsOf } from '../../../src/operations/summary/topics.ts'
+import { summarizeTopics } from '../../../src/operations/summary/topics.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import { diskFileSystem as fs, type OpenFile } from '../../../src/storage/index.ts'
 import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
@@ -31,8 +31,10 @@ it.each([
     const bytes = read.mock.results.reduce((sum, { value }) => sum + Number(value), 0)
     expect(bytes).toBeLessThan(logBytesIn(dir, fs) + 700_000)
 
-    const picture = resultOf(partitionPicture(fs, resolvePath(dir, fs) as PartitionPath))
-    const { topics } = resultOf(topicsOf(source.chosenNode(), { count: true, internal: true }))
+    const picture = walkToEndSync(partitionPicture(fs, resolvePath(dir, fs) as PartitionPath))
+    const { topics } = walkToEndSync(
+      summarizeTopics(source.chosenNode(), { count: true, internal: true }),
+    )
     expect(report.partitions).toMatchObject([picture])
     expect(report.topics).toEqual([{ ...topics[0], rate: picture.rate }])
   },
@@ -45,7 +47,7 @@ it('the batches that other threads have checked are watched too', async () => {
   const options = { deep: false, threads: 2, chunkBytes: 65_536, onFinding: () => undefined }
   await verifyInThreads([dir], { ...options, watch: () => log })
   expect(log.countFrom(0n)?.records).toBe(1000)
-  expect(resultOf(partitionPicture(fs, partition, { watched: log.picture }))).toEqual(
-    resultOf(partitionPicture(fs, partition)),
+  expect(walkToEndSync(partitionPicture(fs, partition, { watched: log.picture }))).toEqual(
+    walkToEndSync(partitionPicture(fs, partition)),
   )
 })

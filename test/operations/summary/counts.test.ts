@@ -29,11 +29,11 @@ const sum = (list: readonly Counts[], field: string): number =>
   list.reduce((total, each) => total + (each[field] ?? Number.NaN), 0)
 
 test.each(ROOTS)('all commands count the same in %s', async (name) => {
-  const root = join(FIXTURES, name)
+  const logDir = join(FIXTURES, name)
   const json = async (
     command: abstract new (...args: never[]) => Command,
     ...argv: string[]
-  ): Promise<unknown> => JSON.parse((await runCommand(command, [root, '--json', ...argv])).stdout)
+  ): Promise<unknown> => JSON.parse((await runCommand(command, [logDir, '--json', ...argv])).stdout)
   const verified = (await json(Verify)) as Counts
   const { partitions, segments, bytes, batches, records } = verified
   const stats = (await json(Stats)) as readonly Counts[]
@@ -64,6 +64,6 @@ test.each(ROOTS)('all commands count the same in %s', async (name) => {
     records: sum(files, 'records'),
   }).toEqual({ segments, bytes, batches, records })
   const all = [...topics.map(({ topic }) => `--topic=${topic}`), '--isolation=read_uncommitted']
-  const read = await runCommand(Read, [root, '--count', ...all])
+  const read = await runCommand(Read, [logDir, '--count', ...all])
   expect(Number(read.stdout)).toBe(readable)
 })

@@ -5,7 +5,7 @@ import { inspectLog } from '../../../src/sources/locate/partition-log.ts'
 import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
 import { epochsOf, inspectEpochs } from '../../../src/operations/summary/epoch-ends.ts'
 import { inspectToEnd } from '../../../src/operations/summary/inspect.ts'
-import { offsetsOf } from '../../../src/operations/summary/offsets.ts'
+import { offsetsOfLog } from '../../../src/operations/summary/offsets.ts'
 import { diskFileSystem, type Log, MAX_TIMESTAMP } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
@@ -67,7 +67,7 @@ describe('the active segment of a running or crashed broker', () => {
       const dir = asRunning(sizedLog({ batches: 300, isTransactional: true }), 24_000)
       harm(join(dir, FIRST))
       const partition = resolvePath(dir, diskFileSystem) as PartitionPath
-      const work = (log: Log): unknown => offsetsOf(log, isDamaged ? undefined : MAX_TIMESTAMP)
+      const work = (log: Log): unknown => offsetsOfLog(log, isDamaged ? undefined : MAX_TIMESTAMP)
       const outcome = (inspect: () => unknown): unknown => {
         try {
           return inspect()

@@ -6,7 +6,7 @@ import type { PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { segmentEndOf } from '../../../src/sources/scan/segment-probes.ts'
 import { inspectToEnd } from '../../../src/operations/summary/inspect.ts'
-import { inspectOffsets, offsetsOf } from '../../../src/operations/summary/offsets.ts'
+import { inspectOffsets, offsetsOfLog } from '../../../src/operations/summary/offsets.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
@@ -18,7 +18,7 @@ const partitionsAt = (path: string) => new Source(diskFileSystem, [path]).partit
 function expectAsEngine(partition: PartitionPath, what = partition.name): boolean {
   const { result, damage, sound } = ifIntact(() => inspectOffsets(partition)) ?? {}
   if (sound === undefined) return false
-  expect({ result, damage }, what).toEqual(inspectToEnd(partition, (log) => offsetsOf(log)))
+  expect({ result, damage }, what).toEqual(inspectToEnd(partition, (log) => offsetsOfLog(log)))
   const end = segmentEndOf(partition.fs, partition.dir, sound.segments.at(-1)?.baseOffset ?? 0n)
   expect(end, what).toEqual({ nextOffset: sound.logEndOffset, isClean: true })
   return true

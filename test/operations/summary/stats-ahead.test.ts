@@ -1,13 +1,13 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { type Answer, runTasks } from '../../../src/base/platform/work-ahead.ts'
+import { type TaskMessage, runTasks } from '../../../src/base/platform/work-ahead.ts'
 import Stats from '../../../src/commands/stats.ts'
 import { logSummer, SumsAhead } from '../../../src/operations/summary/stats-ahead.ts'
 import type { StatsState } from '../../../src/operations/summary/stats.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { type HeldWorker, heldWorkers } from '../../support/held-workers.ts'
 import { useHost } from '../../support/host.ts'
 import { partOfRow } from '../../support/part.ts'
@@ -15,7 +15,7 @@ import { runCommand } from '../../support/run-command.ts'
 
 /** Three segments with too many keys to count exactly, each with another skew. */
 function skewedPartition(): { dir: string; logs: string[] } {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const log = Log.open(dir)
   for (const [segment, keyCount] of [2100, 2600, 4500].entries()) {
     if (segment > 0) log.roll()
@@ -88,7 +88,7 @@ test('workers stop while the command is busy, or about a million keys wait for a
   onTestFinished(() => wait.mockRestore())
   // The log has 2,101 keys, and its frequent keys count again.
   const done = logSummer(job)(0)
-  const postMessage = vi.fn<(answer: Answer<StatsState>) => void>()
+  const postMessage = vi.fn<(answer: TaskMessage<StatsState>) => void>()
   const work = (): Promise<void> => runTasks(ahead.tasks.order, () => done, { postMessage })
   await expect(work()).rejects.toThrow('waits')
   expect(postMessage).toHaveBeenCalledOnce()

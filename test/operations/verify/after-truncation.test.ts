@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** More than a day after the last record of the fixture. */
@@ -24,10 +24,10 @@ it.each([
   ['inside a batch', '300'],
   ['between batches', '298'],
 ])('a log directory whose partition was cut %s is as a broker closes it', async (_, offset) => {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
-  const argv = [join(root, 'payments-0'), '--to-offset', offset]
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
+  const argv = [join(logDir, 'payments-0'), '--to-offset', offset]
   expect((await runCommand(Truncate, argv)).exitStatus).toBe(0)
-  const { stdout } = await runCommand(Verify, [root, '--min-severity', 'warning'])
+  const { stdout } = await runCommand(Verify, [logDir, '--min-severity', 'warning'])
   expect(stdout).toContain('\nIntact')
 })

@@ -6,15 +6,15 @@ import type { Finding } from '../../../src/sources/finding.ts'
 import { findingsText } from '../../../src/render/findings-text.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { needLinux } from '../../support/linux.ts'
 
 /** A log directory in a directory with a blank. */
-function copiedRoot(): string {
-  const root = join(temporaryFolder(), 'my data')
-  cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
-  return root
+function copiedLogDir(): string {
+  const logDir = join(temporaryDir(), 'my data')
+  cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
+  return logDir
 }
 
 function problemsOf(path: string): readonly Finding[] {
@@ -32,8 +32,8 @@ function pasteHint(finding: Finding | undefined): void {
 }
 
 describe('a partition that was copied into its own directory', () => {
-  function nest(root: string): string {
-    const dir = join(root, 'payments-0')
+  function nest(logDir: string): string {
+    const dir = join(logDir, 'payments-0')
     renameSync(dir, `${dir}.moved`)
     mkdirSync(dir)
     renameSync(`${dir}.moved`, join(dir, 'payments-0'))
@@ -42,9 +42,9 @@ describe('a partition that was copied into its own directory', () => {
 
   it('is reported as that, with a command that moves the files up', () => {
     needLinux()
-    const root = copiedRoot()
-    const dir = nest(root)
-    const found = problemsOf(root)
+    const logDir = copiedLogDir()
+    const dir = nest(logDir)
+    const found = problemsOf(logDir)
     const [to, from] = [dir, join(dir, 'payments-0')].map(shellQuoted)
     expect(found).toEqual([
       {
@@ -56,28 +56,28 @@ describe('a partition that was copied into its own directory', () => {
       },
     ])
     pasteHint(found[0])
-    expect(problemsOf(root)).toEqual([])
+    expect(problemsOf(logDir)).toEqual([])
   })
 
   it('is reported, too, if a broker has created an empty log there', () => {
     needLinux()
-    const root = copiedRoot()
-    const dir = nest(root)
+    const logDir = copiedLogDir()
+    const dir = nest(logDir)
     for (const suffix of ['log', 'index', 'timeindex']) {
       writeFileSync(join(dir, `${'0'.repeat(20)}.${suffix}`), '')
     }
-    const found = problemsOf(root)
+    const found = problemsOf(logDir)
     expect(found.map(({ code }) => code)).toEqual(['N9-folder-too-deep'])
     pasteHint(found[0])
-    expect(problemsOf(root)).toEqual([])
+    expect(problemsOf(logDir)).toEqual([])
   })
 
   it('is an unknown directory beside a log with records', () => {
-    const root = copiedRoot()
-    const dir = join(root, 'keyed-0')
+    const logDir = copiedLogDir()
+    const dir = join(logDir, 'keyed-0')
     mkdirSync(join(dir, 'keyed-0'))
-    cpSync(join(root, 'keyed-1'), join(dir, 'keyed-0'), { recursive: true })
-    expect(problemsOf(root)).toEqual([])
+    cpSync(join(logDir, 'keyed-1'), join(dir, 'keyed-0'), { recursive: true })
+    expect(problemsOf(logDir)).toEqual([])
   })
 })
 
@@ -90,26 +90,26 @@ describe('files that macOS has put beside others', () => {
 
   it('are one finding for a log directory, with a command that removes them all', () => {
     needLinux()
-    const root = copiedRoot()
-    addMacOsFiles(root)
-    const found = problemsOf(root)
+    const logDir = copiedLogDir()
+    addMacOsFiles(logDir)
+    const found = problemsOf(logDir)
     expect(found).toEqual([
       {
         code: 'N10-macos-files',
         severity: 'fatal',
-        file: root,
+        file: logDir,
         message:
           'a broker does not start with 366 files that macOS added, with names that begin with "._"',
-        hint: `remove what macOS has added:\nfind '${root}' -name '._*' -type f -delete`,
+        hint: `remove what macOS has added:\nfind '${logDir}' -name '._*' -type f -delete`,
       },
     ])
     pasteHint(found[0])
-    expect(readdirSync(root, { recursive: true }).join('\n')).not.toContain('._')
+    expect(readdirSync(logDir, { recursive: true }).join('\n')).not.toContain('._')
   })
 
   it('are one finding for a partition that is checked alone', () => {
     needLinux()
-    const dir = join(copiedRoot(), 'keyed-0')
+    const dir = join(copiedLogDir(), 'keyed-0')
     addMacOsFiles(dir)
     const found = problemsOf(dir)
     expect(found.map(({ code, file }) => [code, file])).toEqual([['N10-macos-files', dir]])
@@ -118,17 +118,17 @@ describe('files that macOS has put beside others', () => {
   })
 
   it('are no problem if their names are not like those of a log', () => {
-    const root = copiedRoot()
-    writeFileSync(join(root, 'keyed-0/._leader-epoch-checkpoint'), 'Mac OS X')
-    expect(problemsOf(root)).toEqual([])
+    const logDir = copiedLogDir()
+    writeFileSync(join(logDir, 'keyed-0/._leader-epoch-checkpoint'), 'Mac OS X')
+    expect(problemsOf(logDir)).toEqual([])
   })
 
   it('can be beside a snapshot of the metadata log', () => {
-    const root = copiedRoot()
+    const logDir = copiedLogDir()
     const name = '._00000000000000000337-0000000001.checkpoint'
-    writeFileSync(join(root, '__cluster_metadata-0', name), 'Mac OS X')
-    expect(problemsOf(root).map(({ code, file }) => [code, file])).toEqual([
-      ['N10-macos-files', root],
+    writeFileSync(join(logDir, '__cluster_metadata-0', name), 'Mac OS X')
+    expect(problemsOf(logDir).map(({ code, file }) => [code, file])).toEqual([
+      ['N10-macos-files', logDir],
     ])
   })
 })

@@ -13,7 +13,7 @@ import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
 import { part } from '../../support/part.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
@@ -29,7 +29,7 @@ async function inThreads(
 
 /** A partition whose one log repeats the batches of another, to more than the scanner's window. */
 function longLog(): { readonly dir: string; readonly log: string } {
-  const dir = join(temporaryFolder(), 'long-0')
+  const dir = join(temporaryDir(), 'long-0')
   mkdirSync(dir)
   const source = readFileSync(join(BROKER, 'payments-0', '00000000000000000000.log'))
   const copies: Buffer[] = []
@@ -176,7 +176,7 @@ describe('the chunks of a log', () => {
 })
 
 it('copies of a directory without indexes have the same result', async () => {
-  const copy = join(temporaryFolder(), basename('orders-none-0'))
+  const copy = join(temporaryDir(), basename('orders-none-0'))
   cpSync(join(BROKER, 'orders-none-0'), copy, { recursive: true })
   rmSync(join(copy, '00000000000000000000.index'))
   const options = { threads: 3, chunkBytes: 500, deep: true }

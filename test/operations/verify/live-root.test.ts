@@ -2,12 +2,12 @@ import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { verify, type VerifyTotals } from '../../../src/operations/verify/run.ts'
+import { verifyPaths, type VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem, Log, type OpenFile, type OpenMode } from '../../../src/storage/index.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const SEGMENT = '00000000000000000000'
 
@@ -40,9 +40,13 @@ class Disk extends ForwardingFileSystem {
   }
 }
 
-function verified(root: string, fileSystem: Disk): { codes: string[]; totals: VerifyTotals } {
+function verified(logDir: string, fileSystem: Disk): { codes: string[]; totals: VerifyTotals } {
   const findings: Finding[] = []
-  const walk = verify([root], { fileSystem, deep: false, onFinding: (f) => findings.push(f) })
+  const walk = verifyPaths([logDir], {
+    fileSystem,
+    deep: false,
+    onFinding: (f) => findings.push(f),
+  })
   for (;;) {
     const step = walk.next()
     if (step.done === true) {
@@ -53,40 +57,40 @@ function verified(root: string, fileSystem: Disk): { codes: string[]; totals: Ve
 
 /** Three partitions, each with segments from 0, 160 and 318. */
 function dataRoot(): string {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const ledger = copyFixture('damaged/as-is/after/ledger-0')
-  for (const n of [0, 1, 2]) cpSync(ledger, join(root, `ledger-${n}`), { recursive: true })
-  return root
+  for (const n of [0, 1, 2]) cpSync(ledger, join(logDir, `ledger-${n}`), { recursive: true })
+  return logDir
 }
 
 it.each(['', `/${SEGMENT}.log`])(
   'passes over a partition that a broker deletes meanwhile: %j',
   (at) => {
-    const root = dataRoot()
-    const before = verified(root, new Disk('', () => undefined))
+    const logDir = dataRoot()
+    const before = verified(logDir, new Disk('', () => undefined))
     expect(before.totals.partitions).toBe(3)
-    const deleted = join(root, 'ledger-1')
+    const deleted = join(logDir, 'ledger-1')
     const disk = new Disk(deleted + at, () => rmSync(deleted, { recursive: true }))
-    const { codes, totals } = verified(root, disk)
+    const { codes, totals } = verified(logDir, disk)
     expect(totals.partitions).toBe(2)
     expect(before.codes).toEqual(expect.arrayContaining(codes))
   },
 )
 
 it('checks a partition again of which a broker deletes a segment meanwhile', () => {
-  const root = dataRoot()
-  const dir = join(root, 'ledger-1')
+  const logDir = dataRoot()
+  const dir = join(logDir, 'ledger-1')
   const remove = (): void => {
     for (const suffix of ['log', 'index', 'timeindex']) rmSync(join(dir, `${SEGMENT}.${suffix}`))
   }
-  const { codes, totals } = verified(root, new Disk(join(dir, `${SEGMENT}.log`), remove))
+  const { codes, totals } = verified(logDir, new Disk(join(dir, `${SEGMENT}.log`), remove))
   expect(totals).toMatchObject({ partitions: 3, segments: 8 })
-  expect(codes).toEqual(verified(root, new Disk('', () => undefined)).codes)
+  expect(codes).toEqual(verified(logDir, new Disk('', () => undefined)).codes)
 })
 
 it('does not blame the indexes of a log that grows after its size was taken', () => {
-  const root = temporaryFolder()
-  const log = Log.open(join(root, 'orders-0'), { config: { 'index.interval.bytes': '0' } })
+  const logDir = temporaryDir()
+  const log = Log.open(join(logDir, 'orders-0'), { config: { 'index.interval.bytes': '0' } })
   const grow = (): void => {
     for (let i = 0; i < 3; i++) {
       const builder = new BatchBuilder()
@@ -109,7 +113,7 @@ it('does not blame the indexes of a log that grows after its size was taken', ()
     }
   }
   grow()
-  const { codes } = verified(root, new Written('', () => undefined))
+  const { codes } = verified(logDir, new Written('', () => undefined))
   log.abandon()
   expect(codes.filter((code) => code.startsWith('I'))).toEqual([
     'I3-preallocated',

@@ -8,7 +8,7 @@ import {
   type Log,
   offsetInFileName,
 } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { watchDisk } from '../../support/folders/watched-disk.ts'
 import { served } from '../../support/server/served.ts'
 import { verified } from '../../support/verified.ts'
@@ -113,15 +113,18 @@ it('a truncation into a gap never looks like a lost end', async () => {
 })
 
 it("a pass of the broker's cleaner shows no loss, and leaves no file of its own", async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const config = { 'segment.bytes': '150', 'cleanup.policy': 'compact' }
   const brokerConfig = { 'log.cleaner.enable': 'false' }
-  const broker = await served({ dir: root, config, brokerConfig, topics: { t: {} } })
+  const broker = await served({ dir: logDir, config, brokerConfig, topics: { t: {} } })
   for (const key of 'abbbbbb') await broker.seed('t', [{ key, value: '' }])
   const { logs } = broker.services
   const { dir, segments } = logs.logs.get('t-0')?.log as Log
   const [losses, sizes] = [[] as string[], segments.map(({ size }) => size)]
-  watchDisk(root, (operation) => /\.swap|cleaning/.test(operation) && losses.push(...lossesOf(dir)))
+  watchDisk(
+    logDir,
+    (operation) => /\.swap|cleaning/.test(operation) && losses.push(...lossesOf(dir)),
+  )
   await runInBackground(logs.cleanDirtyInSteps())
   expect(readFileSync(file(dir, 0, '.log')).length).toBeLessThan(sizes[0] ?? 0)
   expect(losses).toEqual([])

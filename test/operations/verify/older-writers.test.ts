@@ -5,7 +5,7 @@ import type { Finding } from '../../../src/sources/finding.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 /**
@@ -43,9 +43,9 @@ describe('roots that brokers closed in order', () => {
   })
 
   it('a root of 0.10.0 has no time indexes', () => {
-    const root = copyFixture('releases/0.10.2.2')
-    rmSync(join(root, 't-gzip-0', `${'0'.repeat(20)}.timeindex`))
-    expect(codes(verified([join(root, 't-gzip-0')]).findings)).toEqual(['info I6-older-writer'])
+    const logDir = copyFixture('releases/0.10.2.2')
+    rmSync(join(logDir, 't-gzip-0', `${'0'.repeat(20)}.timeindex`))
+    expect(codes(verified([join(logDir, 't-gzip-0')]).findings)).toEqual(['info I6-older-writer'])
   })
 
   it('without a root around it, a partition of 0.10 lacks nothing', () => {
@@ -54,15 +54,15 @@ describe('roots that brokers closed in order', () => {
   })
 
   it('the metadata log of 4.4, whose indexes a stop leaves preallocated', () => {
-    const root = copyFixture('releases/4.4.0')
-    const metadata = join(root, '__cluster_metadata-0')
-    writeFileSync(join(root, '.kafka_cleanshutdown'), '')
+    const logDir = copyFixture('releases/4.4.0')
+    const metadata = join(logDir, '__cluster_metadata-0')
+    writeFileSync(join(logDir, '.kafka_cleanshutdown'), '')
     for (const kind of ['index', 'timeindex']) {
       const path = join(metadata, `${'0'.repeat(20)}.${kind}`)
       writeFileSync(path, '')
       truncateSync(path, 1200)
     }
-    const about = verified([root]).findings.filter(({ file }) => file.endsWith('index'))
+    const about = verified([logDir]).findings.filter(({ file }) => file.endsWith('index'))
     expect(codes(about)).toEqual(['info I3-preallocated'])
   })
 })
@@ -87,7 +87,7 @@ const abort = (producerId: bigint): Buffer =>
 
 /** A leader's log, closed: an aborted transaction, records without a producer, and another aborted transaction. */
 function leader(): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { now: () => NOW })
   log.appendAsLeader(batch(7n, 1))
   log.appendAsLeader(abort(7n), { origin: 'coordinator' })
@@ -103,7 +103,7 @@ const inFirstSegment = (dir: string, kind: string): string => join(dir, `${'0'.r
 describe('a follower that took several batches in one append', () => {
   it('has the start of the next transaction for the last stable offset', () => {
     const from = leader()
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const log = Log.open(dir, { now: () => NOW })
     log.appendAsFollower(readFileSync(inFirstSegment(from, 'log')))
     log.close()
@@ -115,7 +115,7 @@ describe('a follower that took several batches in one append', () => {
   })
 
   it('the same offset can stand for several transactions of one producer', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const log = Log.open(dir, { now: () => NOW })
     log.appendAsFollower(
       Buffer.concat(
@@ -143,7 +143,7 @@ describe('a follower that took several batches in one append', () => {
   })
 
   it('the start of a transaction after the next one is wrong', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const log = Log.open(dir, { now: () => NOW })
     log.appendAsLeader(batch(7n, 1))
     log.appendAsLeader(abort(7n), { origin: 'coordinator' })
@@ -157,7 +157,7 @@ describe('a follower that took several batches in one append', () => {
 })
 
 it('an abort without a transaction is in the index of brokers up to 2.7', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { now: () => NOW })
   log.appendAsLeader(batch(undefined, 3))
   log.appendAsLeader(abort(7n), { origin: 'coordinator' })
@@ -178,26 +178,26 @@ it('an abort without a transaction is in the index of brokers up to 2.7', () => 
 describe('directories with a suffix, in a root that was closed in order', () => {
   const ID = '0123456789abcdef0123456789abcdef'
 
-  function rootWith(name: string, checkpoint: string): string {
-    const root = temporaryFolder()
-    renameSync(leader(), join(root, name))
+  function logDirWith(name: string, checkpoint: string): string {
+    const logDir = temporaryDir()
+    renameSync(leader(), join(logDir, name))
     writeFileSync(
-      join(root, name, 'partition.metadata'),
+      join(logDir, name, 'partition.metadata'),
       'version: 0\ntopic_id: OhBtE3USSg6flJqCxqDQDw',
     )
-    writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
-    writeFileSync(join(root, '.kafka_cleanshutdown'), '')
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), checkpoint)
-    return root
+    writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
+    writeFileSync(join(logDir, '.kafka_cleanshutdown'), '')
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), checkpoint)
+    return logDir
   }
 
   it.each(['delete', 'stray'])('-%s is not part of what was closed', (suffix) => {
-    const root = rootWith(`orders-0.${ID}-${suffix}`, '0\n0\n')
-    expect(codes(verified([root]).findings)).toEqual(['info K13-set-aside'])
+    const logDir = logDirWith(`orders-0.${ID}-${suffix}`, '0\n0\n')
+    expect(codes(verified([logDir]).findings)).toEqual(['info K13-set-aside'])
   })
 
   it('-future has the checkpoints of its partition', () => {
-    const root = rootWith(`orders-0.${ID}-future`, '0\n1\norders 0 8\n')
-    expect(codes(verified([root]).findings)).toEqual([])
+    const logDir = logDirWith(`orders-0.${ID}-future`, '0\n1\norders 0 8\n')
+    expect(codes(verified([logDir]).findings)).toEqual([])
   })
 })

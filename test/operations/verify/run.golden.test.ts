@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest'
 import type { Finding } from '../../../src/sources/finding.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../support/fixtures.ts'
 import { expectedBatches } from '../../support/expected.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 const grave = (findings: readonly Finding[]): Finding[] =>
@@ -13,9 +13,9 @@ const grave = (findings: readonly Finding[]): Finding[] =>
 const names = (findings: readonly Finding[]): string[] =>
   findings.map(({ severity, code, file }) => `${severity} ${code} ${file.split('/').at(-1) ?? ''}`)
 
-describe.each(PARTITIONS)('$path', ({ path, folder }) => {
+describe.each(PARTITIONS)('$path', ({ path, folder: dir }) => {
   it.each([false, true])('is intact (deep: %s), and all of it was read', (deep) => {
-    const { findings, totals } = verified([folder], { deep })
+    const { findings, totals } = verified([dir], { deep })
     expect(grave(findings)).toEqual([])
     const batches = expectedBatches(path)
     const ofData = batches.filter(({ v2 }) => v2?.isControl !== true)
@@ -108,7 +108,7 @@ const EXPECTED: Readonly<Record<string, readonly string[]>> = {
 }
 
 it('needs no log directory around a partition', () => {
-  const copy = join(temporaryFolder(), 'payments-0')
+  const copy = join(temporaryDir(), 'payments-0')
   cpSync(join(FIXTURES, 'broker-4.1.0/payments-0'), copy, { recursive: true })
   expect(readdirSync(copy).length).toBeGreaterThan(100)
   expect(names(verified([copy], { deep: true }).findings)).toEqual([
@@ -117,7 +117,7 @@ it('needs no log directory around a partition', () => {
 })
 
 it('does not advise removing the indexes of a lost segment', () => {
-  const copy = join(temporaryFolder(), 'payments-0')
+  const copy = join(temporaryDir(), 'payments-0')
   cpSync(join(FIXTURES, 'broker-4.1.0/payments-0'), copy, { recursive: true })
   const [, second = ''] = readdirSync(copy)
     .filter((name) => name.endsWith('.log'))

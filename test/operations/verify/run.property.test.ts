@@ -2,20 +2,20 @@ import * as fc from 'fast-check'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { FlippedFolder, unknowable } from '../../support/folders/bit-flips.ts'
+import { FlippedDir, unknowable } from '../../support/folders/bit-flips.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { runs } from '../../support/part.ts'
 
 const u32 = fc.nat(0xffffffff)
 
 it('finds any bit that is turned over', async () => {
-  const folder = new FlippedFolder(join(FIXTURES, 'broker-4.1.0/payments-0'))
+  const dir = new FlippedDir(join(FIXTURES, 'broker-4.1.0/payments-0'))
   await fc.assert(
     fc.property(fc.tuple(u32, u32, u32, u32), (numbers) => {
-      const flip = folder.pick(numbers)
-      const found = folder.findings(flip)
+      const flip = dir.pick(numbers)
+      const found = dir.findings(flip)
       expect(found.length > 0 || unknowable(flip) !== undefined, JSON.stringify(flip)).toBe(true)
     }),
     { numRuns: runs(50) },
@@ -23,15 +23,15 @@ it('finds any bit that is turned over', async () => {
 })
 
 it('finds a last stable offset that is the start of a transaction, but not of the next one', () => {
-  const folder = new FlippedFolder(join(FIXTURES, 'broker-4.1.0/payments-0'))
+  const dir = new FlippedDir(join(FIXTURES, 'broker-4.1.0/payments-0'))
   const flip = { name: '00000000000000000946.txnindex', position: 101, bit: 4 }
-  expect(folder.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
+  expect(dir.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
 })
 
 it('finds a last stable offset whose sign was turned over', () => {
-  const folder = new FlippedFolder(join(FIXTURES, 'broker-4.1.0/payments-0'))
+  const dir = new FlippedDir(join(FIXTURES, 'broker-4.1.0/payments-0'))
   const flip = { name: '00000000000000000328.txnindex', position: 128, bit: 7 }
-  expect(folder.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
+  expect(dir.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
 })
 
 const NAMES = ['0', '160', '318'].flatMap((base) =>
@@ -75,21 +75,21 @@ it('finds each log of random bytes, whatever the other files hold', async () => 
       fc.dictionary(fc.constantFrom(...NAMES, ...TEXTS), content, { minKeys: 1, maxKeys: 6 }),
       fc.dictionary(fc.constantFrom(...ROOT_TEXTS), content),
       fc.boolean(),
-      (files, rootFiles, keepOthers) => {
-        const root = temporaryFolder()
-        const dir = join(root, 'ledger-0')
+      (files, logDirFiles, keepOthers) => {
+        const logDir = temporaryDir()
+        const dir = join(logDir, 'ledger-0')
         mkdirSync(dir)
         if (keepOthers) for (const [name, bytes] of originals) writeFileSync(join(dir, name), bytes)
         for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)
-        for (const [name, bytes] of Object.entries(rootFiles))
-          writeFileSync(join(root, name), bytes)
+        for (const [name, bytes] of Object.entries(logDirFiles))
+          writeFileSync(join(logDir, name), bytes)
         // A .swap file may replace the segments from its base offset on.
         const swaps = Object.keys(files).filter((name) => name.endsWith('.swap'))
         const logs = Object.entries(files)
           .filter(([name, bytes]) => name.endsWith('.log') && bytes.length > 0)
           .filter(([name]) => swaps.every((swap) => parseInt(name) < parseInt(swap)))
           .map(([name]) => join(dir, name))
-        for (const paths of [[root], [dir], Object.keys(files).map((name) => join(dir, name))]) {
+        for (const paths of [[logDir], [dir], Object.keys(files).map((name) => join(dir, name))]) {
           const { findings } = verified(paths, { deep: true })
           expect(findings.map(({ file }) => file)).toEqual(expect.arrayContaining(logs))
         }
@@ -101,7 +101,7 @@ it('finds each log of random bytes, whatever the other files hold', async () => 
 
 it('continues after damage of any length at any place', async () => {
   const log = readFileSync(join(FIXTURES, 'crash/ledger-0/00000000000000000000.log'))
-  const copy = join(temporaryFolder(), '00000000000000000000.log')
+  const copy = join(temporaryDir(), '00000000000000000000.log')
   await fc.assert(
     fc.property(u32, u32, fc.nat(255), (at, length, byte) => {
       const start = at % log.length

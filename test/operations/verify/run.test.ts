@@ -20,7 +20,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { compress } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
 import { needLinux } from '../../support/linux.ts'
@@ -210,7 +210,7 @@ const LOG_CASES: readonly Case[] = [
 const LOG_ERRORS = LOG_CASES.filter(([code]) => FINDING_KINDS[code].severity === 'error')
 
 it.each(LOG_ERRORS)('the hint of %s gives a copy without errors', async (code, _file, harm) => {
-  const [dir, copy] = [ledger(), join(temporaryFolder(), 'copy')]
+  const [dir, copy] = [ledger(), join(temporaryDir(), 'copy')]
   harm(dir)
   const { hint = '' } =
     verified([dir], { deep: true }).findings.find((it) => it.code === code) ?? {}
@@ -526,7 +526,7 @@ describe('a change that no checksum covers', () => {
 })
 
 it('records without a producer id are intact with epoch and sequence 0, as kafkajs sends them', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir)
   const builder = new BatchBuilder({ producerId: -1n, producerEpoch: 0, baseSequence: 0 })
   builder.append(0n, { key: null, value: Buffer.from('pear') })
@@ -601,8 +601,8 @@ describe('an index as brokers up to 4.0 wrote it', () => {
 })
 
 /** A log directory of one partition, closed in order. */
-function root(): string {
-  const dir = temporaryFolder()
+function logDir(): string {
+  const dir = temporaryDir()
   renameSync(ledger(), join(dir, 'ledger-0'))
   writeFileSync(
     join(dir, 'meta.properties'),
@@ -669,8 +669,8 @@ const ROOT_CASES: readonly Case[] = [
 
 describe('a link to a partition directory in a log directory', () => {
   it('is a partition, as it is for a broker', () => {
-    const dir = root()
-    const elsewhere = join(temporaryFolder(), 'ledger-0')
+    const dir = logDir()
+    const elsewhere = join(temporaryDir(), 'ledger-0')
     renameSync(join(dir, 'ledger-0'), elsewhere)
     appendFileSync(join(elsewhere, LOG_318), 'x')
     symlinkSync(elsewhere, join(dir, 'ledger-0'))
@@ -682,7 +682,7 @@ describe('a link to a partition directory in a log directory', () => {
 
 describe.each(ROOT_CASES)('%s in %s of a log directory', (code, file, change) => {
   it('is found', () => {
-    const dir = root()
+    const dir = logDir()
     expect(verified([dir]).findings).toEqual([])
     change(dir)
     expect(kinds(verified([dir]).findings)).toContain(`${code} ${file}`)
@@ -692,7 +692,7 @@ describe.each(ROOT_CASES)('%s in %s of a log directory', (code, file, change) =>
 it.each(['replication', 'cleaner'])(
   'a %s checkpoint that a broker corrects by itself needs no recovery',
   (name) => {
-    const dir = root()
+    const dir = logDir()
     checkpoint(dir, name, 400)
     expect(verified([dir]).findings.map(({ severity }) => severity)).toEqual(['info'])
   },
@@ -700,7 +700,7 @@ it.each(['replication', 'cleaner'])(
 
 describe('several paths', () => {
   it('are of one topic', () => {
-    const dirs = [root(), root()]
+    const dirs = [logDir(), logDir()]
     writeFileSync(
       join(dirs[1] ?? '', 'ledger-0/partition.metadata'),
       'version: 0\ntopic_id: AhBtE3USSg6flJqCxqDQDw',
@@ -749,7 +749,7 @@ describe('one file', () => {
   })
 
   it('need not be where Kafka would put it', () => {
-    const copy = join(temporaryFolder(), 'saved.log')
+    const copy = join(temporaryDir(), 'saved.log')
     writeFileSync(copy, readFileSync(join(ledger(), LOG_160)))
     expect(verified([copy])).toMatchObject({ findings: [], totals: { segments: 1, records: 150 } })
   })

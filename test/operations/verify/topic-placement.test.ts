@@ -15,11 +15,11 @@ async function errorsOf(paths: string[], options: object): Promise<string[]> {
 }
 
 it('a lost partition is an error of its topic, and of no other', async () => {
-  const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, 'keyed-1'), { recursive: true })
-  expect(await errorsOf([root], { topic: 'keyed' })).toEqual(['K26-partition-lost'])
-  expect(await errorsOf([root], { topic: 'payments' })).toEqual([])
-  expect((await runCommand(Info, [root, '--topic=keyed'])).exitStatus).toBe(3)
+  const logDir = copyFixture('broker-4.1.0')
+  rmSync(join(logDir, 'keyed-1'), { recursive: true })
+  expect(await errorsOf([logDir], { topic: 'keyed' })).toEqual(['K26-partition-lost'])
+  expect(await errorsOf([logDir], { topic: 'payments' })).toEqual([])
+  expect((await runCommand(Info, [logDir, '--topic=keyed'])).exitStatus).toBe(3)
 })
 
 it('so is a partition on two disks of a node', async () => {

@@ -12,11 +12,11 @@ import { NotAPartitionError } from '../../../src/base/errors.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
 import { readRecords, verify } from '../../../src/operations/index.ts'
-import { cutEnd } from '../../../src/operations/repair/truncate.ts'
+import { truncateEnd } from '../../../src/operations/repair/truncate.ts'
 import { runInBackground } from '../../../src/server/scheduling/background.ts'
 import type { ConfigProperties, Log } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { watchDisk } from '../../support/folders/watched-disk.ts'
 import { isTaken, SEED } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -76,7 +76,8 @@ const broker: Open = async (dir, config) => {
     },
     deleteRecords: (offset) => Promise.resolve(log.deleteRecords(offset)),
     // A broker truncates only as a follower, and no request makes a single node do so.
-    truncate: (offset) => Promise.resolve(cutEnd(log, { dir, shown: dir }, offset, undefined)),
+    truncate: (offset) =>
+      Promise.resolve(truncateEnd(log, { dir, displayPath: dir }, offset, undefined)),
     close: () => running.close(),
   }
 }
@@ -152,7 +153,7 @@ const LIVES = Object.entries({ program, broker }).flatMap(([name, open]) =>
 test.each(LIVES)(
   'the $kind log of a $name is never accused',
   async ({ open, kind, policy }) => {
-    const [home, copy] = [temporaryFolder(), temporaryFolder()]
+    const [home, copy] = [temporaryDir(), temporaryDir()]
     const dir = join(home, PARTITION)
     const config = Object.fromEntries(
       Object.entries({ ...SMALL, ...policy }).map(([name, value]) => [name, String(value)]),

@@ -16,7 +16,7 @@ import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
 import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { writeNumberedLog } from '../../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { useOrderCode, useWorkerCode } from '../../support/worker-code.ts'
 
@@ -84,7 +84,7 @@ function flipBits(dir: string, flips: number, seed: number): void {
 }
 
 function copyOf(dir: string): string {
-  const copy = join(temporaryFolder(), basename(dir))
+  const copy = join(temporaryDir(), basename(dir))
   cpSync(dir, copy, { recursive: true })
   return copy
 }
@@ -135,12 +135,12 @@ describe('with threads', () => {
   )
 
   it('the walk takes every partition from a worker, although t-10 is listed before t-2', async () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     for (const name of ['t-2', 't-9', 't-10'])
-      writeNumberedLog(join(root, name), [[{ at: 0, times: [1, 2] }]])
+      writeNumberedLog(join(logDir, name), [[{ at: 0, times: [1, 2] }]])
     const waitFor = vi.spyOn(TaskList.prototype, 'waitFor')
     onTestFinished(() => waitFor.mockRestore())
-    await expectSame([root])
+    await expectSame([logDir])
     expect(waitFor.mock.calls).toEqual([[0], [1], [2]])
   })
 
@@ -153,20 +153,20 @@ describe('with threads', () => {
     const legacy = readdirSync(join(FIXTURES, 'legacy')).map((name) =>
       join(FIXTURES, 'legacy', name),
     )
-    const folder = join(BROKER, 'orders-none-0')
-    const log = join(folder, '00000000000000000000.log')
-    await expectSame([...legacy, log, ...legacy, folder], { deep: true })
+    const dir = join(BROKER, 'orders-none-0')
+    const log = join(dir, '00000000000000000000.log')
+    await expectSame([...legacy, log, ...legacy, dir], { deep: true })
   })
 
   it('more findings of a kind than are listed have the same result', async () => {
     const copy = copyOf(BROKER)
     for (const name of ['orders-none-0', 'payments-0']) {
-      const folder = join(copy, name)
-      const log = readdirSync(folder).find((file) => file.endsWith('.log')) ?? ''
+      const dir = join(copy, name)
+      const log = readdirSync(dir).find((file) => file.endsWith('.log')) ?? ''
       // An index whose entries all fall.
       const index = Buffer.alloc(8 * 300)
       for (let i = 0; i < 300; i++) index.writeUInt32BE(300 - i, i * 8)
-      writeFileSync(join(folder, log.replace('.log', '.index')), index)
+      writeFileSync(join(dir, log.replace('.log', '.index')), index)
     }
     expect(await expectSame([copy])).toBeGreaterThan(100)
   })

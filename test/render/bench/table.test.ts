@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import type { BenchComparison } from '../../../src/operations/bench/compare.ts'
-import type { BenchResult, FolderState } from '../../../src/operations/bench/result.ts'
+import type { BenchResult, DirState } from '../../../src/operations/bench/result.ts'
 import { comparisonNotes, renderComparison } from '../../../src/render/bench/comparison.ts'
 import { renderBenches } from '../../../src/render/bench/table.ts'
 import { forTerminal } from '../../../src/render/color.ts'
@@ -98,7 +98,7 @@ describe('a table of runs', () => {
   })
 
   it('of openings shows what they take, the longest bar for the slowest', () => {
-    const open = (state: FolderState, p50: number): BenchResult =>
+    const open = (state: DirState, p50: number): BenchResult =>
       runOf({
         bench: 'open',
         config: { ...SIZES, segmentSize: 1_073_741_824, compression: 'none', state },

@@ -19,37 +19,37 @@ import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { adopt } from '../../support/whole-steps.ts'
 
-const newRoot = (): string => join(temporaryFolder(), 'data')
+const newLogDir = (): string => join(temporaryDir(), 'data')
 
-const partitionsOf = (root: string): string[] =>
-  readdirSync(root)
+const partitionsOf = (logDir: string): string[] =>
+  readdirSync(logDir)
     .filter((name) => /-\d+$/.test(name) && !name.startsWith('__cluster_metadata'))
-    .map((name) => join(root, name))
+    .map((name) => join(logDir, name))
 
 /** Findings that are at least warnings, in a root that was just written. */
-const complaints = (root: string): string[] =>
-  verified([root])
+const complaints = (logDir: string): string[] =>
+  verified([logDir])
     .findings.filter(({ severity }) => severity !== 'info')
     .map(({ code, file, message }) => `${code} ${file} ${message}`)
 
 describe('a root of its own from', () => {
   it('one of ZooKeeper: ids, epochs, checkpoints, producer ids, no retention', async () => {
     const from = copyFixture('releases/1.1.1')
-    const root = newRoot()
-    const { topics, partitions } = adopt([join(from, 't-txn-0')], root)
+    const logDir = newLogDir()
+    const { topics, partitions } = adopt([join(from, 't-txn-0')], logDir)
     expect(partitions).toMatchObject([{ partition: 't-txn-0', logStartOffset: 0n, lost: [] }])
     expect(topics).toMatchObject([
       { topic: 't-txn', hadUnknownConfig: true, config: { 'retention.ms': '-1' } },
     ])
-    expect(complaints(root)).toEqual([])
-    const image = readMetadataImage(root)
+    expect(complaints(logDir)).toEqual([])
+    const image = readMetadataImage(logDir)
     expect(image?.topics.get('t-txn')?.topicId).toBe(topics[0]?.topicId)
     expect(image?.nextProducerId).toBe(1000n)
-    const broker = await Broker.start({ dir: root, port: 0 })
+    const broker = await Broker.start({ dir: logDir, port: 0 })
     const { log } = broker.services.logs.logs.get('t-txn-0') ?? {}
     expect(log?.logEndOffset).toBe(partitions[0]?.logEndOffset)
     await broker.close()
@@ -58,9 +58,9 @@ describe('a root of its own from', () => {
   it('one of KRaft, with the settings of its metadata log', () => {
     const from = copyFixture('broker-4.1.0')
     const theirs = readMetadataImage(from)
-    const root = newRoot()
-    adopt(partitionsOf(from), root)
-    const image = readMetadataImage(root)
+    const logDir = newLogDir()
+    adopt(partitionsOf(from), logDir)
+    const image = readMetadataImage(logDir)
     expect([...(image?.topics.keys() ?? [])].sort()).toEqual(
       [...(theirs?.topics.keys() ?? [])].sort(),
     )
@@ -71,7 +71,7 @@ describe('a root of its own from', () => {
     }
     const compacted = image?.topicConfigs.get('compacted')
     expect(compacted).toEqual(theirs?.topicConfigs.get('compacted'))
-    expect(complaints(root)).toEqual([])
+    expect(complaints(logDir)).toEqual([])
   })
 
   it('one whose metadata log is damaged, with the ids in the directories, and says so', async () => {
@@ -81,16 +81,16 @@ describe('a root of its own from', () => {
     const bytes = readFileSync(path)
     bytes.writeUInt8(bytes.readUInt8(3000) ^ 0xff, 3000)
     writeFileSync(path, bytes)
-    const root = newRoot()
-    const run = await runCommand(Adopt, [from, '--into', root])
+    const logDir = newLogDir()
+    const run = await runCommand(Adopt, [from, '--into', logDir])
     expect(run.exitStatus).toBe(0)
     expect(run.stderr).toMatch(/^Note: the metadata log cannot be read/)
-    const image = readMetadataImage(root)
+    const image = readMetadataImage(logDir)
     expect(image?.topics.size).toBe(ids?.size)
     for (const [name, { topicId }] of ids ?? []) {
       expect(image?.topics.get(name)?.topicId).toBe(topicId)
     }
-    expect(complaints(root)).toEqual([])
+    expect(complaints(logDir)).toEqual([])
   })
 
   it('a partition that a crash left: the copy is recovered, the original stays', () => {
@@ -105,11 +105,11 @@ describe('a root of its own from', () => {
       'x',
     )
     const before = readdirSync(from)
-    const root = newRoot()
-    const { partitions } = adopt([from], root)
+    const logDir = newLogDir()
+    const { partitions } = adopt([from], logDir)
     expect(partitions[0]?.lost).toHaveLength(1)
     expect(readdirSync(from)).toEqual(before)
-    expect(complaints(root)).toEqual([])
+    expect(complaints(logDir)).toEqual([])
   })
 })
 
@@ -129,7 +129,7 @@ describe('one node of three, whose directory has every third partition', () => {
 
   /** A root of ZooKeeper's time: its metadata was elsewhere. */
   async function nodeOfThree(): Promise<string> {
-    const whole = newRoot()
+    const whole = newLogDir()
     const broker = await Broker.start({
       dir: whole,
       port: 0,
@@ -143,15 +143,15 @@ describe('one node of three, whose directory has every third partition', () => {
       expect(JSON.stringify(answer)).toContain('"errorCode":0')
     }
     await broker.close()
-    const root = newRoot()
-    cpSync(whole, root, {
+    const logDir = newLogDir()
+    cpSync(whole, logDir, {
       recursive: true,
       filter: (path) =>
         !path.includes('__cluster_metadata') &&
         Number(/__consumer_offsets-(\d+)/.exec(path)?.[1] ?? 0) % 3 === 0,
     })
-    writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=1\ncluster.id=c\n')
-    return root
+    writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=1\ncluster.id=c\n')
+    return logDir
   }
 
   async function offsetsAt(broker: Broker): Promise<readonly unknown[]> {
@@ -168,10 +168,10 @@ describe('one node of three, whose directory has every third partition', () => {
     const mount = await Broker.start({ dir: from, port: 0, readOnly: true })
     expect(await offsetsAt(mount)).toEqual(groups.map(() => '7'))
     await mount.close()
-    const root = newRoot()
-    adopt(partitionsOf(from), root)
-    expect(readMetadataImage(root)?.topics.get('__consumer_offsets')?.partitions).toHaveLength(50)
-    const broker = await Broker.start({ dir: root, port: 0 })
+    const logDir = newLogDir()
+    adopt(partitionsOf(from), logDir)
+    expect(readMetadataImage(logDir)?.topics.get('__consumer_offsets')?.partitions).toHaveLength(50)
+    const broker = await Broker.start({ dir: logDir, port: 0 })
     expect(await offsetsAt(broker)).toEqual(groups.map(() => '7'))
     await broker.close()
   })
@@ -180,17 +180,17 @@ describe('one node of three, whose directory has every third partition', () => {
 describe('into a root that has topics', () => {
   it('a new topic, and a partition whose directory was lost', async () => {
     const backup = copyFixture('broker-4.1.0')
-    const root = newRoot()
-    adopt([join(backup, 'payments-0'), join(backup, 'keyed-0'), join(backup, 'keyed-1')], root)
-    const id = readMetadataImage(root)?.topics.get('keyed')?.topicId
-    rmSync(join(root, 'keyed-1'), { recursive: true })
-    const { topics } = adopt([join(backup, 'keyed-1'), join(backup, 'disorder-0')], root)
+    const logDir = newLogDir()
+    adopt([join(backup, 'payments-0'), join(backup, 'keyed-0'), join(backup, 'keyed-1')], logDir)
+    const id = readMetadataImage(logDir)?.topics.get('keyed')?.topicId
+    rmSync(join(logDir, 'keyed-1'), { recursive: true })
+    const { topics } = adopt([join(backup, 'keyed-1'), join(backup, 'disorder-0')], logDir)
     expect(topics).toMatchObject([
       { topic: 'keyed', topicId: id, existed: true },
       { topic: 'disorder' },
     ])
-    expect(complaints(root)).toEqual([])
-    const broker = await Broker.start({ dir: root, port: 0 })
+    expect(complaints(logDir)).toEqual([])
+    const broker = await Broker.start({ dir: logDir, port: 0 })
     expect([...broker.logs.logs.keys()].sort()).toEqual([
       'disorder-0',
       'keyed-0',
@@ -203,15 +203,15 @@ describe('into a root that has topics', () => {
 
   it('refuses what is there, and changes nothing', () => {
     const backup = copyFixture('broker-4.1.0')
-    const root = newRoot()
-    adopt([join(backup, 'keyed-0'), join(backup, '__consumer_offsets-0')], root)
-    const before = readdirSync(root)
-    expect(() => adopt([join(backup, 'keyed-0')], root)).toThrow('has records of keyed-0 already')
-    expect(() => adopt([join(backup, '__consumer_offsets-0')], root)).toThrow(
+    const logDir = newLogDir()
+    adopt([join(backup, 'keyed-0'), join(backup, '__consumer_offsets-0')], logDir)
+    const before = readdirSync(logDir)
+    expect(() => adopt([join(backup, 'keyed-0')], logDir)).toThrow('has records of keyed-0 already')
+    expect(() => adopt([join(backup, '__consumer_offsets-0')], logDir)).toThrow(
       'already has __consumer_offsets',
     )
-    expect(readdirSync(root)).toEqual(before)
-    expect(complaints(root)).toEqual([])
+    expect(readdirSync(logDir)).toEqual(before)
+    expect(complaints(logDir)).toEqual([])
   })
 })
 
@@ -219,40 +219,40 @@ it('leaves no file behind if it fails', () => {
   const from = copyFixture('broker-4.1.0')
   writeFileSync(join(from, 'keyed-0', 'leader-epoch-checkpoint'), Buffer.alloc(100))
   const dirs = ['orders-none-0', 'keyed-0'].map((name) => join(from, name))
-  const fresh = newRoot()
+  const fresh = newLogDir()
   expect(() => adopt(dirs, fresh)).toThrow('line 1 must be version 0')
   expect(existsSync(fresh)).toBe(false)
-  const root = newRoot()
-  adopt([join(from, 'payments-0')], root)
-  rmSync(join(root, 'cleaner-offset-checkpoint'))
-  const names = readdirSync(root)
+  const logDir = newLogDir()
+  adopt([join(from, 'payments-0')], logDir)
+  rmSync(join(logDir, 'cleaner-offset-checkpoint'))
+  const names = readdirSync(logDir)
   const checkpoints = (): string[] =>
     names
       .filter((name) => name.endsWith('-checkpoint'))
-      .map((name) => readFileSync(join(root, name), 'utf8'))
+      .map((name) => readFileSync(join(logDir, name), 'utf8'))
   const before = checkpoints()
-  expect(() => adopt(dirs, root)).toThrow('line 1 must be version 0')
-  expect(names).toEqual(expect.arrayContaining(readdirSync(root)))
+  expect(() => adopt(dirs, logDir)).toThrow('line 1 must be version 0')
+  expect(names).toEqual(expect.arrayContaining(readdirSync(logDir)))
   expect(checkpoints()).toEqual(before)
 })
 
 it('refuses directories that are no partition, a copy of one, and a root without metadata', () => {
   const from = copyFixture('broker-4.1.0')
-  const other = temporaryFolder()
+  const other = temporaryDir()
   cpSync(join(from, 'keyed-0'), join(other, 'keyed-0'), { recursive: true })
-  const root = newRoot()
-  expect(() => adopt([from], root)).toThrow('is not named like a partition')
-  expect(() => adopt([join(from, 'keyed-0'), join(other, 'keyed-0')], root)).toThrow(
+  const logDir = newLogDir()
+  expect(() => adopt([from], logDir)).toThrow('is not named like a partition')
+  expect(() => adopt([join(from, 'keyed-0'), join(other, 'keyed-0')], logDir)).toThrow(
     'same partition',
   )
   expect(() => adopt([join(from, 'keyed-1')], other)).toThrow('has partitions without metadata')
-  expect(existsSync(root)).toBe(false)
+  expect(existsSync(logDir)).toBe(false)
 })
 
 it('the command takes roots and directories, and says what is left to do', async () => {
   const from = copyFixture('releases/0.11.0.3')
-  const root = newRoot()
-  const { stdout, exitStatus } = await runCommand(Adopt, [from, '--into', root])
+  const logDir = newLogDir()
+  const { stdout, exitStatus } = await runCommand(Adopt, [from, '--into', logDir])
   expect(exitStatus).toBe(0)
   expect(stdout).toMatch(/t-txn-0 +0 +107/)
   expect(stdout).toContain('The configs of 1 topic are unknown')
@@ -261,16 +261,17 @@ it('the command takes roots and directories, and says what is left to do', async
 
 it('gives a copied topic an id of its own, in the way that verify names', async () => {
   for (const from of ['broker-4.1.0', undefined]) {
-    const root = from === undefined ? temporaryFolder() : copyFixture(from)
+    const logDir = from === undefined ? temporaryDir() : copyFixture(from)
     const keyed = join(FIXTURES, 'broker-4.1.0/keyed-0')
-    for (const name of ['keyed-0', 'second-0']) cpSync(keyed, join(root, name), { recursive: true })
-    const { stdout } = await runCommand(Verify, [root])
+    for (const name of ['keyed-0', 'second-0'])
+      cpSync(keyed, join(logDir, name), { recursive: true })
+    const { stdout } = await runCommand(Verify, [logDir])
     const [, words = ''] = /"kafkats adopt ([^"]+)"/.exec(stdout) ?? []
-    const folder = join(temporaryFolder(), 'second-0')
-    const into = from === undefined ? newRoot() : root
-    if (words.includes('DIR')) renameSync(join(root, 'second-0'), folder)
+    const dir = join(temporaryDir(), 'second-0')
+    const into = from === undefined ? newLogDir() : logDir
+    if (words.includes('DIR')) renameSync(join(logDir, 'second-0'), dir)
     const argv = shellWords(words).map((word) =>
-      word === 'DIR' ? folder : word === 'NEW' ? into : word,
+      word === 'DIR' ? dir : word === 'NEW' ? into : word,
     )
     expect((await runCommand(Adopt, argv)).exitStatus).toBe(0)
     const ids = ['keyed-0', 'second-0'].map((name) =>

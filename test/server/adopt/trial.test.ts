@@ -7,8 +7,8 @@ import Reindex from '../../../src/commands/reindex.ts'
 import Serve from '../../../src/commands/serve.ts'
 import type { Adoption } from '../../../src/server/adopt/adopt.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { adopt } from '../../support/whole-steps.ts'
@@ -27,25 +27,25 @@ function damage(dir: string): void {
   writeFileSync(path, bytes)
 }
 
-const newRoot = (): string => join(temporaryFolder(), 'data')
+const newLogDir = (): string => join(temporaryDir(), 'data')
 
 it('refuses to leave out valid records, counts them, and names a way to adopt them', async () => {
   const dir = damagedPartition()
-  const root = newRoot()
+  const logDir = newLogDir()
   const commands = [
-    () => runCommand(Adopt, [dir, '--into', root]),
-    () => runCommand(Serve, [dirname(dir), '--adopt', root, '--listen', '127.0.0.1:0']),
+    () => runCommand(Adopt, [dir, '--into', logDir]),
+    () => runCommand(Serve, [dirname(dir), '--adopt', logDir, '--listen', '127.0.0.1:0']),
   ]
   for (const command of commands) {
     const { stderr, exitStatus } = await command()
     expect(stderr).toMatch(/would remove valid records that follow damage: \d+ of ledger-0/)
     expect(stderr).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage DIR"`)
     expect(exitStatus).toBe(3)
-    expect(existsSync(root)).toBe(false)
+    expect(existsSync(logDir)).toBe(false)
   }
-  const folder = newRoot()
-  expect((await runCommand(Recover, [dir, '--salvage', folder])).exitStatus).toBe(0)
-  const { partitions } = adopt([join(folder, 'ledger-0')], root)
+  const directory = newLogDir()
+  expect((await runCommand(Recover, [dir, '--salvage', directory])).exitStatus).toBe(0)
+  const { partitions } = adopt([join(directory, 'ledger-0')], logDir)
   expect(partitions).toMatchObject([{ lost: [], recordsRemoved: 0 }])
 })
 
@@ -54,16 +54,16 @@ it('adopts the others if a partition cannot be loaded, and says what to do about
   const bad = join(from, 'bad-0')
   cpSync(join(from, 'ledger-0'), bad, { recursive: true })
   writeFileSync(join(bad, 'leader-epoch-checkpoint'), Buffer.alloc(20))
-  const root = newRoot()
-  const run = await runCommand(Adopt, [from, '--into', root])
+  const logDir = newLogDir()
+  const run = await runCommand(Adopt, [from, '--into', logDir])
   expect(run.exitStatus).toBe(3)
   expect(run.stdout).toContain('ledger-0')
   expect(run.stderr).toContain(`a broker could not load ${bad}, so it was not adopted`)
   expect(run.stderr).toContain(
     `"kafkats reindex ${shellQuoted(bad)}" rebuilds leader-epoch-checkpoint`,
   )
-  expect(existsSync(join(root, 'bad-0'))).toBe(false)
-  const none = newRoot()
+  expect(existsSync(join(logDir, 'bad-0'))).toBe(false)
+  const none = newLogDir()
   const served = await runCommand(Serve, [
     dirname(bad),
     '--adopt',
@@ -80,7 +80,7 @@ it('adopts the others if a partition cannot be loaded, and says what to do about
   const nothing = await runCommand(Serve, [
     from,
     '--adopt',
-    newRoot(),
+    newLogDir(),
     '--',
     process.execPath,
     '-e',
@@ -88,11 +88,11 @@ it('adopts the others if a partition cannot be loaded, and says what to do about
   ])
   expect(nothing.exitStatus).toBe(3)
   expect((await runCommand(Reindex, [bad])).exitStatus).toBe(0)
-  expect((await runCommand(Adopt, [bad, '--into', root])).exitStatus).toBe(0)
+  expect((await runCommand(Adopt, [bad, '--into', logDir])).exitStatus).toBe(0)
 })
 
 it('--accept-loss adopts the rest, and says how much is missing', async () => {
-  const argv = [damagedPartition(), '--into', newRoot(), '--accept-loss', '--json']
+  const argv = [damagedPartition(), '--into', newLogDir(), '--accept-loss', '--json']
   const { stdout, exitStatus } = await runCommand(Adopt, argv)
   expect(exitStatus).toBe(0)
   const { partitions } = JSON.parse(stdout) as Adoption
@@ -100,15 +100,15 @@ it('--accept-loss adopts the rest, and says how much is missing', async () => {
 })
 
 it('leaves a root as it is whose own logs would lose valid records', () => {
-  const root = newRoot()
+  const logDir = newLogDir()
   const from = copyFixture('crash')
-  adopt([join(from, 'ledger-0')], root)
-  damage(join(root, 'ledger-0'))
-  writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
+  adopt([join(from, 'ledger-0')], logDir)
+  damage(join(logDir, 'ledger-0'))
+  writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
   const other = join(from, 'other-0')
   cpSync(join(from, 'ledger-0'), other, { recursive: true })
-  const before = folderBytes(root)
-  expect(() => adopt([other], root)).toThrow(/valid records that follow damage: \d+ of ledger-0/)
-  expect(folderBytes(root)).toEqual(before)
-  expect(adopt([other], root, { acceptLoss: true }).partitions).toHaveLength(1)
+  const before = dirBytes(logDir)
+  expect(() => adopt([other], logDir)).toThrow(/valid records that follow damage: \d+ of ledger-0/)
+  expect(dirBytes(logDir)).toEqual(before)
+  expect(adopt([other], logDir, { acceptLoss: true }).partitions).toHaveLength(1)
 })

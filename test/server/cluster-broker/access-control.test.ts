@@ -6,7 +6,7 @@ import { startClusterBroker } from '../../../src/server/cluster-broker/start.ts'
 import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson, type Json, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { produced } from '../../support/server/byte-requests.ts'
@@ -23,7 +23,7 @@ async function startIn(
   options: Partial<ClusterBrokerOptions> = {},
 ): Promise<Broker> {
   const broker = await startClusterBroker({
-    ...{ dir: temporaryFolder(), port: 0, nodeId: NODE, controllers: [controller.address] },
+    ...{ dir: temporaryDir(), port: 0, nodeId: NODE, controllers: [controller.address] },
     brokerConfig: { 'broker.heartbeat.interval.ms': '50', ...settings },
     ...options,
   })

@@ -24,7 +24,7 @@ const LINKS = {
   },
   controller: (): (() => Promise<unknown>) => {
     const link = new ControllerChannel(() => ADDRESS, {})
-    return () => link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 0 })
+    return () => link.send(FETCH, REQUEST, { isFromInactiveController: () => false, giveUpMs: 0 })
   },
 }
 
@@ -103,7 +103,10 @@ test.each(STAGES.slice(1))(
     const { address, reached } = await silent(stage)
     let leader = address
     const link = new ControllerChannel(() => leader, {}, { timeoutMs: 600_000 })
-    const answer = link.send(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
+    const answer = link.send(ENVELOPE, LETTER, {
+      isFromInactiveController: () => false,
+      giveUpMs: Infinity,
+    })
     await reached
     using open = vi.spyOn(NodeConnection, 'open')
     // Files share their worker, so a client of an earlier one may connect first.
@@ -124,7 +127,7 @@ test('requests that wait for a controller together give up together', async () =
   clock.mockImplementation(() => now)
   const link = new ControllerChannel(() => void (now += 1000), {})
   const ask = (): Promise<unknown> =>
-    link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
+    link.send(FETCH, REQUEST, { isFromInactiveController: () => false, giveUpMs: 3000 })
   await Promise.allSettled([ask(), ask(), ask()])
   expect(now).toBe(3000)
 })

@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import {
   respondingWhenReplicated,
-  groupsOf,
+  groupIdsOf,
 } from '../../../src/server/cluster-broker/coordinator-responses.ts'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import type { ProtocolReader } from '../../../src/protocol/reader.ts'
@@ -18,7 +18,7 @@ it.each([
   { api: 'OffsetFetch 8', request: { groupId: '', groups: [{ groupId: 'g' }] }, ids: ['g'] },
   { api: 'DeleteGroups', request: { groupsNames: ['', 'g'] }, ids: ['', 'g'] },
 ])('$api waits for the replicas of the groups that it names', ({ request, ids }) => {
-  expect(groupsOf(request)).toEqual(ids)
+  expect(groupIdsOf(request)).toEqual(ids)
 })
 
 it('keeps neither frame nor body of a request that waits for other members', async () => {

@@ -10,23 +10,23 @@ import {
   META_PROPERTIES_NAME as META,
   readMetaProperties,
 } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { FAST, NODE, started, startedAlone } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected } from '../../support/server/served.ts'
 
-const idOf = (root: string): string =>
-  readMetaProperties(diskFileSystem, join(root, META)).directoryId ?? ''
+const idOf = (logDir: string): string =>
+  readMetaProperties(diskFileSystem, join(logDir, META)).directoryId ?? ''
 
 test('does not take a disk that is missing for a new one, until that is formatted', async () => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const first = await startedAlone(controller, { dir, moreDirs: [other] })
   controller.createTopic('orders', [NODE], [idOf(other)])
   await expect.poll(() => first.logs.logs.size).toBe(1)
   await first.close()
-  const options = { dir, moreDirs: [other, temporaryFolder()] }
+  const options = { dir, moreDirs: [other, temporaryDir()] }
   await (await startedAlone(controller, options)).close()
 
   const id = idOf(other)
@@ -46,7 +46,7 @@ test('does not take a disk that is missing for a new one, until that is formatte
 
 test('has a topic whose earlier namesake lost its disk before it had a role', async () => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const { logs } = await started(controller, { dir, moreDirs: [other], onTaskFailure: vi.fn() })
   using afterCreation = vi.spyOn(LogDirectories.prototype, 'directoryOf')
   afterCreation.mockImplementationOnce(() => {
@@ -60,9 +60,9 @@ test('has a topic whose earlier namesake lost its disk before it had a role', as
 })
 
 test('describes its directories when one has just gone', async () => {
-  const other = temporaryFolder()
+  const other = temporaryDir()
   const client = await connected(await started(await MiniController.start(), { moreDirs: [other] }))
-  const away = join(temporaryFolder(), 'away')
+  const away = join(temporaryDir(), 'away')
   renameSync(other, away)
   expect(await callJson(client, 'DescribeLogDirs', 4, { topics: null })).toMatchObject({
     results: [{ errorCode: 0 }, { errorCode: 56 }],
@@ -72,8 +72,8 @@ test('describes its directories when one has just gone', async () => {
 
 test('does not format the place of a missing disk that has no replicas yet', async () => {
   const controller = await MiniController.start()
-  const other = temporaryFolder()
-  const options = { dir: temporaryFolder(), moreDirs: [other] }
+  const other = temporaryDir()
+  const options = { dir: temporaryDir(), moreDirs: [other] }
   await (await startedAlone(controller, options)).close()
   rmSync(other, { recursive: true })
   await expect(startedAlone(controller, options)).rejects.toThrow('has no meta.properties')
@@ -86,17 +86,17 @@ describe('a full disk', () => {
   /** `orders-0` cannot be recovered in the first directory that is opened, nor a checkpoint be written. */
   function filled(): void {
     const openLogs = LogManager.open.bind(LogManager)
-    const open = vi.spyOn(LogManager, 'open').mockImplementation((root, options) => {
+    const open = vi.spyOn(LogManager, 'open').mockImplementation((logDir, options) => {
       // The trial of the recovery, in memory, comes first.
-      if (options.fs !== undefined) return openLogs(root, options)
+      if (options.fs !== undefined) return openLogs(logDir, options)
       open.mockRestore()
-      const logs = LogManager.open(root, options)
+      const logs = LogManager.open(logDir, options)
       const partition = { topic: 'orders', partition: 0 }
       logs.forget(partition)
-      logs.setOffline(partition, full(root))
+      logs.setOffline(partition, full(logDir))
       logs.close = () => {
         logs.abandon()
-        throw full(root)
+        throw full(logDir)
       }
       return logs
     })
@@ -113,17 +113,17 @@ describe('a full disk', () => {
   })
 
   test('is offline from the start if there is another, which gets none of its logs', async () => {
-    const [controller, dir] = [await MiniController.start(), temporaryFolder()]
+    const [controller, dir] = [await MiniController.start(), temporaryDir()]
     for (const name of ['orders', 'other']) controller.createTopic(name, [NODE])
     filled()
-    const { logs } = await started(controller, { dir, moreDirs: [temporaryFolder()] })
+    const { logs } = await started(controller, { dir, moreDirs: [temporaryDir()] })
     expect(controller.offlineLogDirs).toEqual([idOf(dir)])
     expect([...logs.logs.keys()]).toEqual(['other-0'])
   })
 
   test('does not keep a topic that is created again from another disk, at any start', async () => {
     const controller = await MiniController.start()
-    const options = { dir: temporaryFolder(), moreDirs: [temporaryFolder()] }
+    const options = { dir: temporaryDir(), moreDirs: [temporaryDir()] }
     const topicId = controller.createTopic('orders', [NODE])
     await (await startedAlone(controller, options)).close()
     controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
@@ -158,14 +158,14 @@ describe('a full disk', () => {
 test('gives up the logs of a disk that fails in several turns', async () => {
   const controller = await MiniController.start()
   controller.createTopic('orders', [NODE], undefined, 300)
-  const { logs, replicas } = (await started(controller, { moreDirs: [temporaryFolder()] })).services
+  const { logs, replicas } = (await started(controller, { moreDirs: [temporaryDir()] })).services
   replicas.failed('orders-0', new StorageIoError('no disk'))
   expect([logs.offline.size, replicas.followers?.size]).toEqual([100, 200])
   await expect.poll(() => [logs.offline.size, replicas.followers?.size]).toEqual([150, 150])
 })
 
 test('a stop counts as clean only while all its logs are there', async () => {
-  const [controller, dir] = [await MiniController.start(), temporaryFolder()]
+  const [controller, dir] = [await MiniController.start(), temporaryDir()]
   controller.createTopic('orders', [NODE])
   for (let i = 0; i < 2; i++) await (await startedAlone(controller, { dir })).close()
   rmSync(join(dir, 'orders-0'), { recursive: true })

@@ -147,20 +147,20 @@ test('with fewer in-sync replicas than are asked for nothing is replicated', () 
   const { led, world, append, fetch } = leading({ minInsync: 2 })
   world.now = MAX_LAG_MS + 1
   append(1)
-  expect(led.areEnough).toBe(true)
+  expect(led.hasMinIsr).toBe(true)
   led.accepted({ isr: [1], leaderEpoch: 4, partitionEpoch: 8 })
-  expect([led.areEnough, led.replicationOf(1n)]).toEqual([false, undefined])
+  expect([led.hasMinIsr, led.replicationOf(1n)]).toEqual([false, undefined])
   fetch(2, 1)
   led.accepted({ isr: [1, 2], leaderEpoch: 4, partitionEpoch: 9 })
-  expect([led.areEnough, led.replicationOf(1n)]).toEqual([true, 'NONE'])
+  expect([led.hasMinIsr, led.replicationOf(1n)]).toEqual([true, 'NONE'])
 })
 
 test('after an election the high watermark is known once it has reached the log end of then', () => {
   const { led, fetch } = leading({ end: 8n })
-  expect(led.knowHighWatermark).toBe(false)
+  expect(led.isHighWatermarkKnown).toBe(false)
   fetch(2, 8)
   fetch(3, 8)
-  expect(led.knowHighWatermark).toBe(true)
+  expect(led.isHighWatermarkKnown).toBe(true)
 })
 
 test('consumers read from the follower of their rack that has the most, if it is in sync', () => {
@@ -168,20 +168,20 @@ test('consumers read from the follower of their rack that has the most, if it is
   append(5)
   fetch(2, 4)
   fetch(3, 5)
-  expect(led.nearestTo('b', 2n)).toBe(3)
-  expect(led.nearestTo('a', 2n)).toBeUndefined()
-  expect(led.nearestTo('c', 2n)).toBeUndefined()
-  expect(led.nearestTo('', 2n)).toBeUndefined()
-  expect(led.nearestTo('b', 6n)).toBeUndefined()
+  expect(led.preferredReadReplica('b', 2n)).toBe(3)
+  expect(led.preferredReadReplica('a', 2n)).toBeUndefined()
+  expect(led.preferredReadReplica('c', 2n)).toBeUndefined()
+  expect(led.preferredReadReplica('', 2n)).toBeUndefined()
+  expect(led.preferredReadReplica('b', 6n)).toBeUndefined()
   world.now = 1
   fetch(2, 5)
   // Both have everything, and 2 has had it last.
-  expect(led.nearestTo('b', 2n)).toBe(2)
+  expect(led.preferredReadReplica('b', 2n)).toBe(2)
   led.accepted({ isr: [1, 3], leaderEpoch: 4, partitionEpoch: 8 })
-  expect(led.nearestTo('b', 2n)).toBe(3)
+  expect(led.preferredReadReplica('b', 2n)).toBe(3)
   led.fetched({ brokerId: 3, brokerEpoch: 3n, fetchOffset: 5n, logStartOffset: 3n })
-  expect(led.nearestTo('b', 2n)).toBeUndefined()
-  expect(leading().led.nearestTo('b', 0n)).toBeUndefined()
+  expect(led.preferredReadReplica('b', 2n)).toBeUndefined()
+  expect(leading().led.preferredReadReplica('b', 0n)).toBeUndefined()
 })
 
 test('records are gone when all replicas in service have deleted them', () => {
@@ -267,12 +267,12 @@ test('whoever the controllers take for in sync has all that was acknowledged', a
 
 test('only an in-sync follower counts as behind, and until it has caught up', () => {
   const { led, world, fetch } = leading({ end: 5n, state: { isr: [1, 2] } })
-  expect(led.isOneBehind).toBe(false)
+  expect(led.hasLaggingFollower).toBe(false)
   world.now = 2001
   fetch(2, 0)
-  expect(led.isOneBehind).toBe(true)
+  expect(led.hasLaggingFollower).toBe(true)
   fetch(2, 5)
-  expect(led.isOneBehind).toBe(false)
+  expect(led.hasLaggingFollower).toBe(false)
 })
 
 test('the high watermark of an idle partition follows a lower min.insync.replicas', () => {

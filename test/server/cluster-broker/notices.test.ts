@@ -10,7 +10,7 @@ import type { Controller } from '../../../src/server/controller/controller.ts'
 import { BrokerUnreachableError, StorageIoError } from '../../../src/base/errors.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { embeddedController } from '../../support/kafka/embedded-controller.ts'
 import { freePort } from '../../support/kafka/free-port.ts'
 import { kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
@@ -22,7 +22,7 @@ function started(
 ): { starting: Promise<Broker>; lines: string[] } {
   const lines: string[] = []
   const starting = startClusterBroker({
-    ...{ dir: temporaryFolder(), port: 0, nodeId: 1, controllers: [{ host: '127.0.0.1', port }] },
+    ...{ dir: temporaryDir(), port: 0, nodeId: 1, controllers: [{ host: '127.0.0.1', port }] },
     brokerConfig: { 'broker.heartbeat.interval.ms': '20', 'replica.fetch.backoff.ms': '20' },
     onNotice: (text, level) => lines.push(`${level}: ${text}`),
     onPartitionChange: (text) => lines.push(text),
@@ -55,7 +55,7 @@ test('a start gives up after initial.broker.registration.timeout.ms', async () =
 })
 
 test('a lost controller is reported once, and so is its return', async () => {
-  const [dir, port] = [temporaryFolder(), await freePort()]
+  const [dir, port] = [temporaryDir(), await freePort()]
   const first = await embeddedController({ dir, port })
   const { starting, lines } = started(port)
   await starting
@@ -115,7 +115,7 @@ test('share groups get a warning when the feature is raised, and at each start',
 
 /** Leaves three records in `orders-0` of broker 1, of which the second is damaged, as after a crash. */
 async function damagedReplica(controller: Controller): Promise<{ dir: string; before: Buffer }> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await started(controller.address.port, { dir }).starting
   controller.topics.create('orders', 1, new Map())
   const send = await senderOf(kafkaOf(broker))

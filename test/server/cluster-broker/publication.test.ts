@@ -315,7 +315,7 @@ test('a leader follows min.insync.replicas from the first step on', async () => 
   }
   controller.write({ type: 'PartitionChangeRecord', value: change })
   const { logs, replicas } = (await started(controller)).services
-  const areEnough = (): unknown => replicas.followers?.get('orders-0')?.areEnough
+  const areEnough = (): unknown => replicas.followers?.get('orders-0')?.hasMinIsr
   const seen = [areEnough()]
   vi.spyOn(logs, 'updateConfig').mockImplementationOnce(() => void seen.push(areEnough()))
   const value = { resourceType: 2, resourceName: 'orders', name: 'min.insync.replicas', value: '2' }
@@ -382,7 +382,7 @@ test('syncs the root once for the logs of a deleted topic, before a namesake is 
   const controller = await MiniController.start()
   const topicId = controller.createTopic('orders', [NODE], undefined, 3)
   const { logs } = (await started(controller)).services
-  const [sync, create] = [vi.spyOn(logs, 'syncRoot'), vi.spyOn(logs, 'create')]
+  const [sync, create] = [vi.spyOn(logs, 'syncLogDir'), vi.spyOn(logs, 'create')]
   controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
   controller.createTopic('orders', [NODE])
   await expect.poll(() => create.mock.calls).toHaveLength(1)

@@ -8,7 +8,7 @@ import { ReplicaFetcherManager } from '../../../src/server/cluster-broker/replic
 import type { FetchRequest } from '../../../src/protocol/messages/fetch-request.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** A leader that answers no fetch. Its connections end when they are closed, or with `fail`. */
 class SilentLeader implements Brokers {
@@ -45,7 +45,7 @@ function following(): {
     },
     (error) => expect.fail(String(error)),
   )
-  const [log, topicId] = [Log.open(join(temporaryFolder(), 'orders-0')), randomUuid()]
+  const [log, topicId] = [Log.open(join(temporaryDir(), 'orders-0')), randomUuid()]
   atEndOfTest(async () => {
     await fetchers.stop()
     log.close()
@@ -105,7 +105,7 @@ test('tells of an error that ends a fetcher', async () => {
     () => link,
     (each) => told.push(each),
   )
-  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  const log = Log.open(join(temporaryDir(), 'orders-0'))
   atEndOfTest(() => log.close())
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
   copy.leader = 1

@@ -1,13 +1,13 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
 import { beforeAll, expect, test } from 'vitest'
 import { setupOf } from '../../../src/server/cluster-broker/options.ts'
-import type { Credentials } from '../../../src/client/credentials.ts'
+import type { InterNodeCredentials } from '../../../src/client/credentials.ts'
 import type { ClusterBrokerOptions } from '../../../src/server/cluster-broker/options.ts'
 import { startClusterBroker } from '../../../src/server/cluster-broker/start.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { SCRAM_TYPES, scramVerifier } from '../../../src/server/security/scram.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { type Certificate, makeCertificate } from '../../support/server/certificate.ts'
 
@@ -17,7 +17,7 @@ const [ALL, WRITE, CLUSTER_ACTION] = [2, 4, 9]
 
 let certificate: Certificate
 beforeAll(() => {
-  certificate = makeCertificate(temporaryFolder())
+  certificate = makeCertificate(temporaryDir())
 })
 
 /** With the users `broker`, `ada` and `bob`, whose passwords are their names, and rights for the first two. */
@@ -48,7 +48,7 @@ async function started(
   options: Partial<ClusterBrokerOptions>,
 ): Promise<Broker> {
   const broker = await startClusterBroker({
-    ...{ dir: temporaryFolder(), port: 0, nodeId, controllers: [controller.address] },
+    ...{ dir: temporaryDir(), port: 0, nodeId, controllers: [controller.address] },
     brokerConfig: { 'broker.heartbeat.interval.ms': '50' },
     controllerCredentials: {},
     ...options,
@@ -84,7 +84,7 @@ test.each([
   async (protocol, hasTls) => {
     const controller = await controllerWithUsers()
     const sasl = { mechanism: MECHANISM, user: 'broker', password: 'broker' } as const
-    const credentials: Credentials = { sasl, tlsCa: hasTls ? certificate.cert : undefined }
+    const credentials: InterNodeCredentials = { sasl, tlsCa: hasTls ? certificate.cert : undefined }
     const options = { credentials, tls: hasTls ? certificate : undefined }
     const leader = await started(controller, 2, options)
     const follower = await started(controller, 3, options)

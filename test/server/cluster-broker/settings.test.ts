@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { messageOf } from '../../../src/base/platform/system-errors.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { NODE, started, startedAlone } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
@@ -51,7 +51,7 @@ test('invalid and static settings of brokers are ignored, and reported once', as
 test("a topic's value that cannot be read stops no other setting, and no start", async () => {
   const controller = await MiniController.start()
   for (const topic of ['odd', 'other']) controller.createTopic(topic, [NODE])
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const said: string[] = []
   const first = await startedAlone(controller, { dir, onTaskFailure: (task) => said.push(task) })
   const expected = { retentionMs: -1n, maxMessageBytes: 500 }

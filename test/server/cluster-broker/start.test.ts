@@ -22,7 +22,7 @@ import {
 import type { Broker } from '../../../src/server/broker.ts'
 import type { TransactionCoordinator } from '../../../src/server/transactions/coordinator.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { fakeController } from '../../support/kafka/fake-controller.ts'
 import {
   clientOf,
@@ -148,7 +148,7 @@ test('deletes records when its followers have done so', async () => {
 
 test('leaves with the consent of the controllers, and says at the next start which life was the last', async () => {
   const controller = await MiniController.start()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await started(controller, { dir })
   controller.createTopic('orders', [NODE])
   const { producer } = await clientOf(first)
@@ -278,7 +278,7 @@ test('coordinators write nothing while too few replicas are in sync', async () =
   const { replicas } = broker.services
   const partition = await vi.waitUntil(() => {
     const found = replicas.partition('orders', 0)
-    return typeof found !== 'string' && found.followers?.areEnough === false && found
+    return typeof found !== 'string' && found.followers?.hasMinIsr === false && found
   }, 60_000)
   const builder = new BatchBuilder()
   builder.append(0n, { key: null, value: null })
@@ -291,7 +291,7 @@ test('coordinators write nothing while too few replicas are in sync', async () =
 test('cannot go on when its disk fails', async () => {
   const controller = await MiniController.start()
   const failures: unknown[] = []
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const onFatal = (error: unknown): void => void failures.push(error)
   const broker = await startedAlone(controller, { dir, onFatal })
   controller.createTopic('orders', [NODE])
@@ -313,11 +313,11 @@ test('cannot go on when its disk fails', async () => {
 
 test('has several log directories, and goes on when one of them fails', async () => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const failures: unknown[] = []
   const onFatal = (error: unknown): void => void failures.push(error)
   const broker = await started(controller, { dir, moreDirs: [other], onFatal })
-  const ids = [dir, other].map((root) => readMetaProperties(diskFileSystem, join(root, META)))
+  const ids = [dir, other].map((logDir) => readMetaProperties(diskFileSystem, join(logDir, META)))
   const [mine, theirs] = ids.map(({ directoryId = '' }) => directoryId)
   expect(controller.registrations[0]?.logDirs).toEqual([mine, theirs].sort())
   const placed = controller.createTopic('placed', [NODE], [theirs ?? ''])
@@ -344,7 +344,7 @@ test('has several log directories, and goes on when one of them fails', async ()
 
 test('leaves it to others to lead what is in a log directory that is gone, though nobody writes to it', async () => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const brokerConfig = { ...FAST, 'replica.high.watermark.checkpoint.interval.ms': '20' }
   const broker = await started(controller, { dir, moreDirs: [other], brokerConfig })
   const { directoryId = '' } = readMetaProperties(diskFileSystem, join(other, META))
@@ -379,7 +379,7 @@ test.each([
   ],
 ])('does not lead a partition on a disk that fails at %s', async (_, work) => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const broker = await started(controller, { dir, moreDirs: [other] })
   const { directoryId = '' } = readMetaProperties(diskFileSystem, join(other, META))
   controller.createTopic('orders', [NODE], [directoryId])
@@ -390,10 +390,10 @@ test.each([
 
 test('has a topic that was created again after the log directory of its name had failed', async () => {
   const controller = await MiniController.start()
-  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const [dir, other] = [temporaryDir(), temporaryDir()]
   const broker = await startedAlone(controller, { dir, moreDirs: [other] })
-  const [mine, theirs] = [dir, other].map((root) => {
-    return readMetaProperties(diskFileSystem, join(root, META)).directoryId ?? ''
+  const [mine, theirs] = [dir, other].map((logDir) => {
+    return readMetaProperties(diskFileSystem, join(logDir, META)).directoryId ?? ''
   })
   const topicId = controller.createTopic('orders', [NODE], [theirs ?? ''])
   controller.createTopic('lost', [NODE], [theirs ?? ''])
@@ -436,7 +436,7 @@ test('tells clients of replicas whose log directory has failed, and of leaders t
 
 test('does not start with a partition that cannot be opened, and says how to get it back', async () => {
   const controller = await MiniController.start()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await startedAlone(controller, { dir })
   controller.createTopic('orders', [NODE, 3])
   while (first.logs.logs.size === 0) await sleep(10)
@@ -450,7 +450,7 @@ test('does not start with a partition that cannot be opened, and says how to get
 
 test('refuses a directory of another node, cluster or controller, and changes nothing', async () => {
   const controller = await MiniController.start()
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const path = join(dir, 'meta.properties')
   for (const [text, reason] of [
     ['version=1\ncluster.id=fake\nnode.id=7\n', /belongs to node 7, not to node 2/],
@@ -461,7 +461,7 @@ test('refuses a directory of another node, cluster or controller, and changes no
     expect(readFileSync(path, 'latin1')).toBe(text)
     expect(existsSync(join(dir, '.lock'))).toBe(false)
   }
-  const copy = temporaryFolder()
+  const copy = temporaryDir()
   const id = 'directory.id=AAAAAAAAAAAAAAAAAAAAew\n'
   for (const each of [dir, copy]) {
     writeFileSync(join(each, META), `version=1\ncluster.id=fake\nnode.id=${NODE}\n${id}`)

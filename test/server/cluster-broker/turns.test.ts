@@ -390,7 +390,9 @@ test('once many partitions wait, only batches that would wait for a silent follo
   const { purgatory } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
-  using isSilent = vi.spyOn(LeaderPartition.prototype, 'isOneBehind', 'get').mockReturnValue(true)
+  using isSilent = vi
+    .spyOn(LeaderPartition.prototype, 'hasLaggingFollower', 'get')
+    .mockReturnValue(true)
   const request = (count: number, acks: number, timeoutMs = 0): ProduceRequest => {
     const partitionData = range(count).map((index) => ({ index, records: recordAt(0n) }))
     return {

@@ -7,7 +7,7 @@ import { clusterCoordinator } from '../../../src/server/cluster-broker/verificat
 import type { AddPartitionsToTxnRequest } from '../../../src/protocol/messages/add-partitions-to-txn-request.ts'
 import { type Partition, partitionKey } from '../../../src/server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import type { Verdict } from '../../../src/server/transactions/verification.ts'
+import type { VerificationResult } from '../../../src/server/transactions/verification.ts'
 import { followerOf, NODE, started } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 
@@ -106,7 +106,7 @@ test.each([
     })
     const { replicas, transactions, verification } = broker.services
     const fetch = await followerOf(broker, topicId)
-    const begin = async (transactionalId: string): Promise<Verdict[]> => {
+    const begin = async (transactionalId: string): Promise<VerificationResult[]> => {
       const producer = await vi.waitUntil(() => {
         const answer = transactions.initProducerId({
           transactionalId,

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { clientQuotaFault } from '../../../src/server/metadata/client-quota-rules.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 
@@ -63,16 +63,16 @@ it('__share_group_state is not created with the defaults of other topics', async
 })
 
 it('a root with a tiered topic is only mounted', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await served({ dir, topics: { orders: {} } })
   const values = new Map([['remote.storage.enable', 'true']])
   first.services.metadata.apply([
     { kind: 'configure', resource: { type: 'topic', name: 'orders' }, values },
   ])
   await first.close()
-  const before = folderState(dir)
+  const before = dirState(dir)
   await expect(served({ dir })).rejects.toThrow('orders has tiered storage')
   const { replicas } = (await served({ dir, readOnly: true })).services
   expect(replicas.partition('orders', 0)).toBeTypeOf('object')
-  expect(folderState(dir)).toEqual(before)
+  expect(dirState(dir)).toEqual(before)
 })

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type Broker, startBroker } from '../../../src/server/index.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const DAY_MS = 86_400_000
 const SETTING = 'producer.id.expiration.ms'
@@ -14,7 +14,7 @@ function logOf({ logs }: Broker): Log {
 
 it('producers expire as the broker is set, at a start and after a change', async () => {
   const brokerConfig = { [SETTING]: String(7 * DAY_MS) }
-  const options = { dir: temporaryFolder(), topics: { orders: {} }, brokerConfig }
+  const options = { dir: temporaryDir(), topics: { orders: {} }, brokerConfig }
   {
     await using first = await startBroker(options)
     const builder = new BatchBuilder({ producerId: 7n, producerEpoch: 0, baseSequence: 0 })

@@ -37,7 +37,7 @@ describe('a server.properties', () => {
         ...{ name: 'PLAINTEXT', protocol: 'PLAINTEXT', host: '', port: 9092 },
         advertised: { host: 'kafka.example', port: 19_092 },
       },
-      unservedConfig: expect.any(Map) as unknown,
+      unsupportedConfig: expect.any(Map) as unknown,
       rack: undefined,
       brokerConfig: {},
       clientListeners: [],

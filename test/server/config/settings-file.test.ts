@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { expect, it } from 'vitest'
 import { withServerProperties } from '../../../src/server/config/settings-file.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { needLinux } from '../../support/linux.ts'
 
 it.each([' \\\n', '\\\r\n    ', '\\n\\\n', ' '])('takes PEM whose lines end with %j', (end) => {
   needLinux()
-  const folder = temporaryFolder()
-  const { cert, key } = makeCertificate(folder)
+  const dir = temporaryDir()
+  const { cert, key } = makeCertificate(dir)
   const inline = (pem: Buffer): string => String(pem).trim().replaceAll('\n', end)
   const lines = [
     ...['process.roles=broker', 'node.id=1', 'controller.quorum.bootstrap.servers=a:1'],
@@ -21,7 +21,7 @@ it.each([' \\\n', '\\\r\n    ', '\\n\\\n', ' '])('takes PEM whose lines end with
     `ssl.keystore.certificate.chain=${inline(cert)}`,
     `ssl.truststore.certificates=${inline(cert)}`,
   ]
-  const file = join(folder, 'server.properties')
+  const file = join(dir, 'server.properties')
   writeFileSync(file, lines.join('\n'))
   const { tls, credentials } = withServerProperties(
     { brokerConfig: {}, allowAnonymous: false },

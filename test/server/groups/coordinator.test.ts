@@ -5,7 +5,7 @@ import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import type { HeartbeatAnswer } from '../../../src/server/groups/consumer/membership.ts'
-import type { GroupProtocol } from '../../../src/server/groups/member.ts'
+import type { MemberProtocol } from '../../../src/server/groups/member.ts'
 import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
@@ -452,7 +452,7 @@ describe('groups', () => {
 
   it('and what members say of their protocols is bounded', () => {
     const groups = harness({ maxProtocolBytes: 1000 })
-    const of = (bytes: number): { readonly protocols: readonly GroupProtocol[] } => ({
+    const of = (bytes: number): { readonly protocols: readonly MemberProtocol[] } => ({
       protocols: [{ name: 'x'.repeat(bytes - 1), metadata: Buffer.alloc(1) }],
     })
     expect(groups.join('a', of(600))?.error).not.toBe('GROUP_MAX_SIZE_REACHED')

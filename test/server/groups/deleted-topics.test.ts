@@ -6,7 +6,7 @@ import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { CoordinatorLogReader } from '../../../src/server/coordinator/log-reader.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'
 import { deleteTopic, fetchOffsets } from '../../support/whole-steps.ts'
@@ -192,7 +192,7 @@ it('a start clears a partition while others are still being read', () => {
 })
 
 it('a start takes away what an interrupted deletion has left, and nothing else', async () => {
-  const options = { dir: temporaryFolder(), topics: { orders: {}, pay: {} } }
+  const options = { dir: temporaryDir(), topics: { orders: {}, pay: {} } }
   const first = await served(options)
   const { groups, topics, metadata } = first.services
   const remove = (name: string): void =>

@@ -47,7 +47,7 @@ import { startBroker, type Broker, type BrokerOptions } from '../../../src/serve
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { deleteTopic } from '../../support/whole-steps.ts'
 
 const opened: (() => Promise<void> | void)[] = []
@@ -57,7 +57,7 @@ afterEach(async () => {
 
 async function start(options: Partial<BrokerOptions> = {}): Promise<Broker> {
   const broker = await startBroker({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     brokerConfig: {
       'offsets.topic.num.partitions': '2',
@@ -414,12 +414,12 @@ it('a stop answers who waits in a join', async () => {
 })
 
 /** Size and bytes of every file below a directory. */
-function contents(folder: string): Map<string, string> {
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()
+function contents(dir: string): Map<string, string> {
+  const files = readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(
     files
-      .filter((name) => statSync(join(folder, name)).isFile())
-      .map((name) => [name, readFileSync(join(folder, name)).toString('base64')]),
+      .filter((name) => statSync(join(dir, name)).isFile())
+      .map((name) => [name, readFileSync(join(dir, name)).toString('base64')]),
   )
 }
 
@@ -427,7 +427,7 @@ describe('what a real broker has left', () => {
   async function opening(
     readOnly: boolean,
   ): Promise<{ dir: string; broker: Broker; client: RawClient }> {
-    const dir = join(temporaryFolder(), 'data')
+    const dir = join(temporaryDir(), 'data')
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true })
     const broker = await start({ dir, readOnly, brokerConfig: { 'log.retention.ms': '-1' } })
     return { dir, broker, client: await connected(broker) }

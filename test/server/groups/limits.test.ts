@@ -12,7 +12,7 @@ import { membershipWith } from '../../../src/server/groups/consumer/subscription
 import { computeTargets } from '../../../src/server/groups/consumer/target.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { topicsIn } from '../../../src/server/groups/subscribed-topics.ts'
-import { GroupMember } from '../../../src/server/groups/member.ts'
+import { ClassicGroupMember } from '../../../src/server/groups/member.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
@@ -36,7 +36,12 @@ it('subscriptions are those of the generation; they are read when asked for, equ
     const identity = { memberId, groupInstanceId: null, clientId: '', clientHost: '' }
     const said = { protocolType: 'consumer', protocols: [{ name: 'range', metadata }] }
     group.add(
-      new GroupMember(identity, { ...said, clock, rebalanceTimeoutMs: 1, sessionTimeoutMs: 1 }),
+      new ClassicGroupMember(identity, {
+        ...said,
+        clock,
+        rebalanceTimeoutMs: 1,
+        sessionTimeoutMs: 1,
+      }),
     )
   }
   group.transitionTo('PreparingRebalance')
@@ -247,7 +252,7 @@ it('a member leaves a classic group without a lookup of the protocols that other
     const identity = { memberId, groupInstanceId: null, clientId: '', clientHost: '' }
     const timeouts = { rebalanceTimeoutMs: 1, sessionTimeoutMs: 1 }
     const says = { clock, protocolType: 't', protocols: protocolsOf(own), ...timeouts }
-    group.add(new GroupMember(identity, says))
+    group.add(new ClassicGroupMember(identity, says))
   }
   group.transitionTo('PreparingRebalance')
   const common = (): string[] =>

@@ -71,7 +71,7 @@ it('a batch that unpacks to much is unpacked once, in another thread, when the l
   const decompress = vi.spyOn(groups.replicas.codecs, 'decompress')
   const table = new GroupTable({
     ...{ log: groups.groupLog(), clock: groups.clock, maxGroups: 10, maxMembers: 10 },
-    ...{ expirePending: vi.fn(), onLoaded: vi.fn(), onWaiting: vi.fn() },
+    ...{ expirePending: vi.fn(), onLoaded: vi.fn(), onBackgroundWork: vi.fn() },
     onFailure: (error) => expect.fail(String(error)),
   })
   for (let i = 0; i < 300; i++) expect(table.refusal('g')).toBe('COORDINATOR_LOAD_IN_PROGRESS')

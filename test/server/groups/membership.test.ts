@@ -3,7 +3,7 @@ import type { ErrorName } from '../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
 import {
-  GroupMembership,
+  ClassicMembership,
   type JoinRequest,
   type MembershipSettings,
   type SyncRequest,
@@ -15,7 +15,7 @@ const REBALANCE_MS = 60_000
 
 let clock: ManualClock
 let group: ClassicGroup
-let membership: GroupMembership
+let membership: ClassicMembership
 /** What was written: the state's generation and the assignments. */
 let written: { generation: number; members: string[]; assignments: string[] }[]
 let writeError: ErrorName | undefined
@@ -25,7 +25,7 @@ function begin(settings: Partial<MembershipSettings> = {}): void {
   group = new ClassicGroup('g', clock)
   written = []
   writeError = undefined
-  membership = new GroupMembership({
+  membership = new ClassicMembership({
     clock,
     settings: { initialRebalanceDelayMs: 0, maxGroupSize: 100, ...settings },
     write: ({ generation, members }, assignments) => {

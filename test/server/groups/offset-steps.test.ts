@@ -5,7 +5,7 @@ import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
-import { commitKnown } from '../../../src/server/handlers/committed-topics.ts'
+import { commitValidOffsets } from '../../../src/server/handlers/committed-topics.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
 import { groupMetrics } from '../../../src/server/metrics/broker.ts'
@@ -87,7 +87,7 @@ function committing(groups: GroupHarness) {
     ...said,
     partitionIndex,
   }))
-  const steps = commitKnown(
+  const steps = commitValidOffsets(
     metadata,
     {
       topics: [{ name: 'orders', topicId: ZERO_UUID, partitions }],

@@ -107,7 +107,7 @@ function tableOver(groups: GroupHarness, onLoaded: (group: Group) => void = () =
   const { clock } = groups
   const table = new GroupTable({
     ...{ log: groups.groupLog(), clock, maxGroups: Infinity, maxMembers: Infinity, onLoaded },
-    ...{ expirePending: () => undefined, onWaiting: () => undefined },
+    ...{ expirePending: () => undefined, onBackgroundWork: () => undefined },
     onFailure: (error) => expect.fail(String(error)),
   })
   while (table.loadNext());
@@ -179,7 +179,7 @@ it('loaded groups are resumed in slices, and one that is asked for at once', () 
   const table = tableOver(groups, ({ groupId }) => resumed.push(groupId))
   table.unload(0)
   resumed = []
-  while (table.finishedReading(0) === undefined) table.loadNext()
+  while (table.completedLoadOf(0) === undefined) table.loadNext()
   expect(resumed).toHaveLength(500)
   expect(table.refusal('g1199')).toBeUndefined()
   expect(resumed.slice(500)).toEqual(['g1199'])

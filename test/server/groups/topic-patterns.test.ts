@@ -107,7 +107,11 @@ it.each([
   { topics: 9, chars: 1 },
   { topics: 1, chars: 9 },
 ])('an expression that matches more than %o leaves the others their topics', async (alone) => {
-  const answers = await matcher.match(['.', 'b'], ['a', 'b'], { topics: 9, chars: 9, alone })
+  const answers = await matcher.match(['.', 'b'], ['a', 'b'], {
+    topics: 9,
+    chars: 9,
+    perPattern: alone,
+  })
   expect(answers).toEqual([{ fault: TOO_MANY_MATCHES }, { topics: ['b'] }])
 })
 
@@ -135,7 +139,7 @@ it('a short expression takes the place of the longest, and every second turn', a
   const queue = new PatternQueue(20)
   const search = (pattern: string): Promise<unknown> =>
     queue
-      .run({ chars: pattern.length, needsPlace: true }, () => Promise.resolve())
+      .run({ chars: pattern.length, isCounted: true }, () => Promise.resolve())
       .then(
         () => ended.push(pattern),
         () => ended.push(`not ${pattern}`),

@@ -44,7 +44,7 @@ it('the running sums of members and bytes are those of all groups', async () => 
         let [places, bytes] = [0, 0]
         for (const group of table.loaded) {
           // A group counts when its partition has been read to its end.
-          if (table.finishedReading(table.log.partitionFor(group.groupId)) === undefined) continue
+          if (table.completedLoadOf(table.log.partitionFor(group.groupId)) === undefined) continue
           const { size } = group.members
           const isClassic = group.type === 'classic'
           const own = isClassic

@@ -23,7 +23,7 @@ it('the uniform assignor gives one member 100,000 partitions in steps', () => {
 
 it('a member takes wide topics with steps for each, and their order is found once', () => {
   const target = new Map(TOPICS.map((topicId) => [topicId, PARTITIONS.toReversed()]))
-  const steps = reconcile(newMember('m'), { target, epoch: 1, isHeld: () => false, owned: [] })
+  const steps = reconcile(newMember('m'), { target, epoch: 1, isOwned: () => false, owned: [] })
   let count = 0
   let step = steps.next()
   for (; step.done !== true; step = steps.next()) count++

@@ -33,7 +33,7 @@ import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/bat
 import type { Broker } from '../../../src/server/index.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const NOW = BigInt(Date.now())
 
@@ -169,7 +169,7 @@ it.each([0, 1, 2])('DescribeCluster returns the only broker, version %d', async 
 })
 
 it.each([1, 2, 3, 4])('DescribeLogDirs returns sizes, version %d', async (version) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir })
   make(broker, 'orders')
   make(broker, 'other')
@@ -202,7 +202,7 @@ it.each([1, 2, 3, 4])('DescribeLogDirs returns sizes, version %d', async (versio
 })
 
 it('AlterReplicaLogDirs gives others a turn between logs that take long to open', async () => {
-  const path = temporaryFolder()
+  const path = temporaryDir()
   const broker = await served({ dir: path })
   const { topics, logs } = broker.services
   topics.create('orders', 3, new Map())
@@ -378,7 +378,7 @@ it.each([0, 1, 2])(
 )
 
 it('a mount serves describing apis and advertises no writing ones', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const writer = await served({ dir })
   make(writer, 'orders')
   const versions = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }

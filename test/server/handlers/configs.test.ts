@@ -16,7 +16,7 @@ import { LIST_CONFIG_RESOURCES_RESPONSE } from '../../../src/protocol/messages/l
 import type { Broker } from '../../../src/server/index.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
 const ALTER = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
@@ -214,7 +214,7 @@ describe('DescribeConfigs of topics', () => {
 })
 
 it('DescribeConfigs of the broker returns given settings, and which can be altered', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir, brokerConfig: { 'num.partitions': '3' } })
   const client = await connected(broker)
   const of = (name: string): Promise<readonly unknown[]> => entry(client, BROKER, '1', name)
@@ -309,7 +309,7 @@ describe('IncrementalAlterConfigs', () => {
   })
 
   it('of the broker changes every topic that has not set it, and outlives a restart', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await served({ dir })
     make(broker, 'orders', 'own')
     const client = await connected(broker)
@@ -487,7 +487,7 @@ it.each([
 ])(
   '%s=%s for the cluster is answered with %d, and the next start serves the topics',
   async (name, value, code) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const topics = { orders: { config: { 'max.compaction.lag.ms': '1000' } } }
     const broker = await served({ dir, topics })
     const answer = await change(await connected(broker), [BROKER, ''], [[name, SET, value]])

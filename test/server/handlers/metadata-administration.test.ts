@@ -6,19 +6,19 @@ import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/protocol/messages/describ
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
 import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { InvalidArgumentError } from '../../../src/base/errors.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../src/protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../src/protocol/messages/alter-client-quotas-response.ts'
 
 const answers = JSON.parse(readFileSync(ADMIN_ANSWERS, 'utf8')) as Record<string, unknown>
-const root = temporaryFolder()
+const logDir = temporaryDir()
 let broker: Broker
 let client: RawClient
 
 beforeAll(async () => {
-  broker = await Broker.start({ dir: root, port: 0, releaseVersion: '4.1' })
+  broker = await Broker.start({ dir: logDir, port: 0, releaseVersion: '4.1' })
   client = await RawClient.connect(broker.address.port)
 })
 
@@ -34,7 +34,7 @@ describe('answers as a Kafka 4.1.0 did', () => {
 
   it('and a mount reads it all from the metadata log', () => {
     const { image } = broker.services.metadata
-    const found = readMetadataImage(root)
+    const found = readMetadataImage(logDir)
     expect(found?.clientQuotas).toEqual(image.clientQuotas)
     expect(found?.clientQuotas.size).toBeGreaterThan(2)
     expect(found?.scramCredentials).toEqual(image.scramCredentials)
@@ -44,7 +44,7 @@ describe('answers as a Kafka 4.1.0 did', () => {
 })
 
 it('a mount does not lead the metadata log', async () => {
-  const mount = await Broker.start({ dir: root, port: 0, readOnly: true })
+  const mount = await Broker.start({ dir: logDir, port: 0, readOnly: true })
   const reader = await RawClient.connect(mount.address.port)
   const messages = { request: DESCRIBE_QUORUM_REQUEST, response: DESCRIBE_QUORUM_RESPONSE }
   const { topics } = await reader.call(messages, 2, {

@@ -27,7 +27,7 @@ import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/protocol/messag
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 const DELETE = { request: DELETE_TOPICS_REQUEST, response: DELETE_TOPICS_RESPONSE }
@@ -66,7 +66,7 @@ async function partitionsOf(client: RawClient, name: string): Promise<number> {
 
 describe('CreateTopics', () => {
   it.each([2, 3, 4, 5, 6, 7])('creates topics, version %d', async (version) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const client = await connected(await served({ dir }))
     const configs = [{ name: 'retention.ms', value: '1000' }]
     const [answer] = await create(client, [topic('orders', { numPartitions: 2, configs })], {
@@ -95,7 +95,7 @@ describe('CreateTopics', () => {
   })
 
   it('creates nothing with validateOnly', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const client = await connected(await served({ dir }))
     const [answer] = await create(client, [topic('orders')], { validateOnly: true })
     expect(answer).toMatchObject({ errorCode: 0, numPartitions: 1 })
@@ -265,7 +265,7 @@ describe('DeleteTopics', () => {
   }
 
   it.each([1, 2, 3, 4, 5, 6])('deletes topics, as version %d', async (version) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const client = await connected(await served({ dir }))
     await create(client, [topic('orders', { numPartitions: 2 })])
     const answers = await remove(client, version, [{ name: 'orders' }, { name: 'none' }])
@@ -342,7 +342,7 @@ describe('CreatePartitions', () => {
   }
 
   it.each([0, 1, 2, 3])('adds partitions, version %d', async (version) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const client = await connected(await served({ dir }))
     await create(client, [topic('orders')])
     expect(await add(client, [{ count: 3 }], { version })).toEqual([

@@ -13,7 +13,7 @@ import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-hand
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { failNext, startBroker, type Broker, type StartOptions } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
@@ -278,7 +278,7 @@ describe('startBroker', () => {
   })
 
   it('keeps a directory that it was given, and the topics in it as they are', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const first = await startBroker({ dir, topics: { a: { config: { 'retention.ms': '1' } } } })
     await first.close()
     const second = await startBroker({ dir, topics: { a: { partitions: 9 }, b: {} } })

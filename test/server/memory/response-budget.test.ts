@@ -71,7 +71,7 @@ it('a grown answer stops the lane of its size, and its own only far above the li
   })
   const grown = {
     lane: named('own'),
-    longLane: named('long'),
+    grownLane: named('long'),
     unreadSince: () => undefined,
     close: () => undefined,
   }

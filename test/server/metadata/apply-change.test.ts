@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
-import { applyChange, Copies, emptyImage } from '../../../src/server/metadata/apply-change.ts'
+import { applyChange, MapCopies, emptyImage } from '../../../src/server/metadata/apply-change.ts'
 
 const quotaOf = (clientId: string): MetadataChange => ({
   kind: 'set-client-quotas',
@@ -10,7 +10,7 @@ const quotaOf = (clientId: string): MetadataChange => ({
 
 it('a list of changes copies each map of the image once, however long it is', () => {
   const before = emptyImage('AAECAwQFBgcICQoLDA0ODw', 1)
-  const copies = new Copies()
+  const copies = new MapCopies()
   const first = applyChange(before, quotaOf('a'), copies)
   const second = applyChange(first, quotaOf('b'), copies)
   expect(second.clientQuotas).toBe(first.clientQuotas)
@@ -21,10 +21,10 @@ it('a list of changes copies each map of the image once, however long it is', ()
 })
 
 it('a large map is copied in steps, and the change takes that copy', () => {
-  const first = new Copies()
+  const first = new MapCopies()
   let before = emptyImage('AAECAwQFBgcICQoLDA0ODw', 1)
   for (let i = 0; i < 1000; i++) before = applyChange(before, quotaOf(`${i}`), first)
-  const copies = new Copies()
+  const copies = new MapCopies()
   expect([...copies.prepare(before, quotaOf('new'))]).toHaveLength(5)
   const copy = copies.of(before.clientQuotas)
   const after = applyChange(before, quotaOf('new'), copies)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { listedQuota, quotaEntity } from '../../../src/server/metadata/client-quota-order.ts'
+import { quotaInKafkaOrder, quotaEntity } from '../../../src/server/metadata/client-quota-order.ts'
 
 /** What a Kafka 4.1.0 answered. */
 it('quotas of one entity are listed in the order of Kafka, whatever order they were set in', () => {
@@ -9,7 +9,7 @@ it('quotas of one entity are listed in the order of Kafka, whatever order they w
   ])
   expect([...entity.keys()]).toEqual(['client-id', 'user'])
   const names = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
-  const listed = listedQuota({ entity, values: new Map(names.map((name) => [name, 1])) })
+  const listed = quotaInKafkaOrder({ entity, values: new Map(names.map((name) => [name, 1])) })
   expect([...(listed.values.keys() ?? [])]).toEqual([
     'consumer_byte_rate',
     'request_percentage',

@@ -24,30 +24,30 @@ import { readMetadataImage } from '../../../src/internal-topics/metadata/read-me
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { diskFileSystem, Log, OverlayFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const LEVEL = 27
 const NONE = new Map<string, string>()
 
-const logOf = (root: string): string =>
-  join(root, '__cluster_metadata-0', '00000000000000000000.log')
+const logOf = (logDir: string): string =>
+  join(logDir, '__cluster_metadata-0', '00000000000000000000.log')
 
-function newRoot(): string {
-  const root = join(temporaryFolder(), 'data')
-  mkdirSync(root)
-  return root
+function newLogDir(): string {
+  const logDir = join(temporaryDir(), 'data')
+  mkdirSync(logDir)
+  return logDir
 }
 
 function copied(): string {
-  const root = newRoot()
-  cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
-  return root
+  const logDir = newLogDir()
+  cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
+  return logDir
 }
 
 /** A root with a topic, closed. */
-function rootWithTopic(): string {
-  const root = newRoot()
-  const store = KraftMetadataStore.open(root)
+function logDirWithTopic(): string {
+  const logDir = newLogDir()
+  const store = KraftMetadataStore.open(logDir)
   store.apply([
     {
       kind: 'create-topic',
@@ -58,7 +58,7 @@ function rootWithTopic(): string {
     },
   ])
   store.close()
-  return root
+  return logDir
 }
 
 function refusal(work: () => unknown): KafkatsError {
@@ -72,8 +72,8 @@ function refusal(work: () => unknown): KafkatsError {
 }
 
 /** Appends a batch as the only controller would. */
-function append(root: string, values: readonly Buffer[], epoch: number): void {
-  const path = logOf(root)
+function append(logDir: string, values: readonly Buffer[], epoch: number): void {
+  const path = logOf(logDir)
   const bytes = readFileSync(path)
   const baseOffset = ([...batchesIn(bytes)].at(-1)?.lastOffset ?? -1n) + 1n
   writeFileSync(
@@ -84,59 +84,59 @@ function append(root: string, values: readonly Buffer[], epoch: number): void {
 
 describe('damage', () => {
   it.each([true, false])('a torn end is left out (read-only: %s)', (readOnly) => {
-    const root = rootWithTopic()
-    truncateSync(logOf(root), readFileSync(logOf(root)).length - 5) // only that the node stopped is lost
+    const logDir = logDirWithTopic()
+    truncateSync(logOf(logDir), readFileSync(logOf(logDir)).length - 5) // only that the node stopped is lost
     if (readOnly) {
-      const before = readFileSync(logOf(root))
-      expect(readMetadataImage(root)?.topics.has('orders')).toBe(true)
-      expect(readFileSync(logOf(root))).toEqual(before)
+      const before = readFileSync(logOf(logDir))
+      expect(readMetadataImage(logDir)?.topics.has('orders')).toBe(true)
+      expect(readFileSync(logOf(logDir))).toEqual(before)
       return
     }
-    const store = KraftMetadataStore.open(root)
+    const store = KraftMetadataStore.open(logDir)
     expect([...store.image.topics.keys()]).toEqual(['orders'])
     store.close()
   })
 
   it('in the middle it is an error with file and position, and nothing is changed', () => {
-    const root = rootWithTopic()
-    const bytes = readFileSync(logOf(root))
+    const logDir = logDirWithTopic()
+    const bytes = readFileSync(logOf(logDir))
     bytes.writeUInt8(bytes.readUInt8(150) ^ 1, 150) // in the second batch, which begins at 91
-    writeFileSync(logOf(root), bytes)
-    for (const open of [() => KraftMetadataStore.open(root), () => readMetadataImage(root)]) {
+    writeFileSync(logOf(logDir), bytes)
+    for (const open of [() => KraftMetadataStore.open(logDir), () => readMetadataImage(logDir)]) {
       const error = refusal(open)
-      expect(error).toMatchObject({ file: logOf(root), position: 91, offset: 1n })
+      expect(error).toMatchObject({ file: logOf(logDir), position: 91, offset: 1n })
       expect(error.message).toMatch(/damaged/)
       expect(error.hint).toMatch(/backup/)
     }
-    expect(readFileSync(logOf(root))).toEqual(bytes)
+    expect(readFileSync(logOf(logDir))).toEqual(bytes)
   })
 
   it('a log that lost its bytes, or its files, is not a new cluster', () => {
-    const root = rootWithTopic()
-    writeFileSync(logOf(root), Buffer.alloc(readFileSync(logOf(root)).length))
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(/no batch .* is intact/)
-    rmSync(logOf(root))
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(/reached epoch 1/)
-    expect(refusal(() => readMetadataImage(root)).message).toMatch(/no segment and no snapshot/)
+    const logDir = logDirWithTopic()
+    writeFileSync(logOf(logDir), Buffer.alloc(readFileSync(logOf(logDir)).length))
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(/no batch .* is intact/)
+    rmSync(logOf(logDir))
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(/reached epoch 1/)
+    expect(refusal(() => readMetadataImage(logDir)).message).toMatch(/no segment and no snapshot/)
   })
 
   it('a lost meta.properties or a strange quorum-state is not made up for', () => {
-    const root = rootWithTopic()
-    const state = join(root, '__cluster_metadata-0', 'quorum-state')
+    const logDir = logDirWithTopic()
+    const state = join(logDir, '__cluster_metadata-0', 'quorum-state')
     const saved = readFileSync(state)
     writeFileSync(state, '{"leaderId":1')
-    expect(refusal(() => KraftMetadataStore.open(root))).toMatchObject({ file: state })
+    expect(refusal(() => KraftMetadataStore.open(logDir))).toMatchObject({ file: state })
     writeFileSync(state, saved)
-    rmSync(join(root, 'meta.properties'))
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(/no meta.properties/)
-    expect(readMetadataImage(root)?.nodeId).toBe(1)
+    rmSync(join(logDir, 'meta.properties'))
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(/no meta.properties/)
+    expect(readMetadataImage(logDir)?.nodeId).toBe(1)
   })
 
   it('records that contradict each other are reported with their offset', () => {
-    const root = rootWithTopic()
+    const logDir = logDirWithTopic()
     const record = { type: 'RemoveTopicRecord', value: { topicId: randomUuid() } } as const
-    append(root, [encodeMetadataRecord(record, LEVEL)], 1)
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(
+    append(logDir, [encodeMetadataRecord(record, LEVEL)], 1)
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(
       /metadata record at offset \d+: there is no topic/,
     )
   })
@@ -144,7 +144,7 @@ describe('damage', () => {
 
 describe('clusters of several nodes and other versions', () => {
   it('are read, not written', () => {
-    const root = copied()
+    const logDir = copied()
     const value = {
       partitionId: 0,
       topicId: 'v_mgmdazSW2SuZD7TXotGw',
@@ -158,80 +158,80 @@ describe('clusters of several nodes and other versions', () => {
       eligibleLeaderReplicas: null,
       lastKnownElr: null,
     }
-    append(root, [encodeMetadataRecord({ type: 'PartitionChangeRecord', value }, LEVEL)], 3)
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(/the brokers 2/)
-    expect(readMetadataImage(root)?.topics.size).toBe(13)
+    append(logDir, [encodeMetadataRecord({ type: 'PartitionChangeRecord', value }, LEVEL)], 3)
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(/the brokers 2/)
+    expect(readMetadataImage(logDir)?.topics.size).toBe(13)
   })
 
   it('a newer metadata.version is refused', () => {
-    const root = rootWithTopic()
+    const logDir = logDirWithTopic()
     const value = { name: 'metadata.version', featureLevel: 34 }
-    append(root, [encodeMetadataRecord({ type: 'FeatureLevelRecord', value }, LEVEL)], 1)
-    expect(refusal(() => KraftMetadataStore.open(root)).code).toBe('KAFKATS_UNSUPPORTED_VERSION')
-    expect(readMetadataImage(root)?.features.get('metadata.version')).toBe(34)
+    append(logDir, [encodeMetadataRecord({ type: 'FeatureLevelRecord', value }, LEVEL)], 1)
+    expect(refusal(() => KraftMetadataStore.open(logDir)).code).toBe('KAFKATS_UNSUPPORTED_VERSION')
+    expect(readMetadataImage(logDir)?.features.get('metadata.version')).toBe(34)
   })
 })
 
 describe('transactions', () => {
   it('count when they end, and one that a crash left open is aborted', () => {
-    const root = rootWithTopic()
+    const logDir = logDirWithTopic()
     const begin = { type: 'BeginTransactionRecord', value: { name: 'x' } } as const
     const topic = { type: 'TopicRecord', value: { name: 'half', topicId: randomUuid() } } as const
     append(
-      root,
+      logDir,
       [begin, topic].map((record) => encodeMetadataRecord(record, LEVEL)),
       1,
     )
-    expect(readMetadataImage(root)?.topics.has('half')).toBe(false)
-    const store = KraftMetadataStore.open(root)
+    expect(readMetadataImage(logDir)?.topics.has('half')).toBe(false)
+    const store = KraftMetadataStore.open(logDir)
     expect(store.image.topics.has('half')).toBe(false)
-    expect(store.image).toEqual(readMetadataImage(root))
+    expect(store.image).toEqual(readMetadataImage(logDir))
     store.close()
-    expect([...(readMetadataImage(root)?.topics.keys() ?? [])]).toEqual(['orders'])
+    expect([...(readMetadataImage(logDir)?.topics.keys() ?? [])]).toEqual(['orders'])
   })
 
   it('hold more records than a batch may', () => {
-    const root = newRoot()
-    const store = KraftMetadataStore.open(root)
+    const logDir = newLogDir()
+    const store = KraftMetadataStore.open(logDir)
     const topicId = randomUuid()
     store.apply([
       { kind: 'create-topic', name: 'wide', topicId, partitionCount: 25_000, configs: NONE },
     ])
     store.abandon()
-    const counts = [...batchesIn(readFileSync(logOf(root)))].map(({ count }) => count ?? 0)
+    const counts = [...batchesIn(readFileSync(logOf(logDir)))].map(({ count }) => count ?? 0)
     expect(Math.max(...counts)).toBe(10_000)
     expect(counts.filter((count) => count > 1000)).toEqual([10_000, 10_000, 5003])
-    expect(readMetadataImage(root)?.topics.get('wide')?.partitions.length).toBe(25_000)
+    expect(readMetadataImage(logDir)?.topics.get('wide')?.partitions.length).toBe(25_000)
   })
 
   it('give a new leader epoch to more partitions than a batch holds, once for each opening', () => {
-    const root = newRoot()
-    const first = KraftMetadataStore.open(root)
+    const logDir = newLogDir()
+    const first = KraftMetadataStore.open(logDir)
     const topicId = randomUuid()
     first.apply([
       { kind: 'create-topic', name: 'wide', topicId, partitionCount: 10_001, configs: NONE },
     ])
     first.close()
-    const known = { log: readMetadataLog(diskFileSystem, root) }
+    const known = { log: readMetadataLog(diskFileSystem, logDir) }
     const fs = new OverlayFileSystem(diskFileSystem)
-    KraftMetadataStore.open(root, { fs, known, isTrial: true }).abandon()
-    const store = KraftMetadataStore.open(root, { known })
+    KraftMetadataStore.open(logDir, { fs, known, isTrial: true }).abandon()
+    const store = KraftMetadataStore.open(logDir, { known })
     const partitions = store.image.topics.get('wide')?.partitions ?? []
     expect(new Set(partitions.map(({ leaderEpoch }) => leaderEpoch))).toEqual(new Set([2]))
-    expect(store.image).toEqual(readMetadataImage(root))
+    expect(store.image).toEqual(readMetadataImage(logDir))
     store.close()
   })
 })
 
 describe('snapshots', () => {
   it('the newest one holds what the log no longer does', () => {
-    const root = copied()
-    const image = readMetadataImage(root)
-    const dir = join(root, '__cluster_metadata-0')
+    const logDir = copied()
+    const image = readMetadataImage(logDir)
+    const dir = join(logDir, '__cluster_metadata-0')
     // A snapshot of everything up to the log's end, and an empty log after it, as after Kafka removed old segments.
     const values: Buffer[] = []
     let end = 0n
-    for (const batch of batchesIn(readFileSync(logOf(root)))) {
+    for (const batch of batchesIn(readFileSync(logOf(logDir)))) {
       end = batch.lastOffset + 1n
       if (batch.isControl) continue
       for (const { value } of batch.records()) if (value !== null) values.push(Buffer.from(value))
@@ -241,24 +241,24 @@ describe('snapshots', () => {
     const bytes = snapshotBytes({ epoch: 3, timestamp: 1n }, values)
     writeFileSync(join(dir, name), bytes)
     writeFileSync(join(dir, `${String(end).padStart(20, '0')}.log`), '')
-    expect(readMetadataImage(root)).toEqual(image)
-    const store = KraftMetadataStore.open(root)
+    expect(readMetadataImage(logDir)).toEqual(image)
+    const store = KraftMetadataStore.open(logDir)
     expect([...store.image.topics.keys()]).toEqual([...(image?.topics.keys() ?? [])])
-    expect(readMetadataImage(root)).toEqual(store.image)
+    expect(readMetadataImage(logDir)).toEqual(store.image)
     store.close()
 
     const [header, middle] = [...batchesIn(bytes)].map(({ sizeInBytes }) => sizeInBytes)
     writeFileSync(join(dir, name), bytes.subarray(0, (header ?? 0) + (middle ?? 0)))
-    expect(refusal(() => KraftMetadataStore.open(root)).message).toMatch(/no footer/)
+    expect(refusal(() => KraftMetadataStore.open(logDir)).message).toMatch(/no footer/)
     rmSync(join(dir, name))
-    expect(refusal(() => readMetadataImage(root)).message).toMatch(/no snapshot holds/)
+    expect(refusal(() => readMetadataImage(logDir)).message).toMatch(/no snapshot holds/)
   })
 })
 
 describe('settings of the broker', () => {
   it('the node has its own before the cluster-wide ones', () => {
-    const root = newRoot()
-    const store = KraftMetadataStore.open(root)
+    const logDir = newLogDir()
+    const store = KraftMetadataStore.open(logDir)
     const set = (name: string, value: string | undefined): void => {
       const values = new Map([['log.retention.ms', value]])
       store.apply([{ kind: 'configure', resource: { type: 'broker', name }, values }])
@@ -281,8 +281,8 @@ describe('a broker', () => {
   const start = (dir: string, readOnly = false): Promise<Broker> =>
     Broker.start({ dir, port: 0, readOnly })
 
-  function record(root: string, name: string, topicId: string | undefined, epoch: number): void {
-    const log = Log.open(join(root, name), { topicId })
+  function record(logDir: string, name: string, topicId: string | undefined, epoch: number): void {
+    const log = Log.open(join(logDir, name), { topicId })
     const builder = new BatchBuilder({ producerId: 4242n, producerEpoch: 0, baseSequence: 0 })
     builder.append(BigInt(Date.now()), { key: null, value: Buffer.from('x') })
     log.appendAsLeader(builder.build() ?? Buffer.alloc(0), { leaderEpoch: epoch })
@@ -290,12 +290,12 @@ describe('a broker', () => {
   }
 
   it('adopts partition directories that no metadata log knows, with their ids', async () => {
-    const root = newRoot()
+    const logDir = newLogDir()
     const topicId = randomUuid()
-    record(root, 'orders-0', topicId, 4)
-    record(root, 'orders-1', topicId, 7)
-    record(root, 'nameless-0', undefined, 0)
-    const broker = await start(root)
+    record(logDir, 'orders-0', topicId, 4)
+    record(logDir, 'orders-1', topicId, 7)
+    record(logDir, 'nameless-0', undefined, 0)
+    const broker = await start(logDir)
     const { image } = broker.services.metadata
     expect(image.topics.get('orders')).toEqual({
       name: 'orders',
@@ -307,71 +307,71 @@ describe('a broker', () => {
     })
     expect(image.nextProducerId).toBe(5000n)
     const nameless = image.topics.get('nameless')?.topicId ?? ''
-    const written = readFileSync(join(root, 'nameless-0', 'partition.metadata'), 'utf8')
+    const written = readFileSync(join(logDir, 'nameless-0', 'partition.metadata'), 'utf8')
     expect(written).toContain(nameless)
     await broker.close()
-    expect(readMetadataImage(root)?.topics.size).toBe(2)
+    expect(readMetadataImage(logDir)?.topics.size).toBe(2)
   })
 
   it('refuses directories of one topic with two ids', async () => {
-    const root = newRoot()
-    record(root, 'orders-0', randomUuid(), 0)
-    record(root, 'orders-1', randomUuid(), 0)
-    await expect(start(root)).rejects.toThrow(/other directories of orders/)
+    const logDir = newLogDir()
+    record(logDir, 'orders-0', randomUuid(), 0)
+    record(logDir, 'orders-1', randomUuid(), 0)
+    await expect(start(logDir)).rejects.toThrow(/other directories of orders/)
   })
 
   it('puts directories of no topic aside without touching them', async () => {
-    const root = rootWithTopic()
-    record(root, 'stranger-0', randomUuid(), 0)
-    const broker = await Broker.start({ dir: root, port: 0, acceptLoss: true })
+    const logDir = logDirWithTopic()
+    record(logDir, 'stranger-0', randomUuid(), 0)
+    const broker = await Broker.start({ dir: logDir, port: 0, acceptLoss: true })
     expect([...broker.services.metadata.image.topics.keys()]).toEqual(['orders'])
     await broker.close()
-    const names = readdirSync(root)
+    const names = readdirSync(logDir)
     const stray = names.filter((name) => /^stranger-0\.[0-9a-f]{32}-stray$/.test(name))
     expect(stray.length).toBe(1)
-    expect(readFileSync(join(root, stray[0] ?? '', '00000000000000000000.log')).length).toBe(69)
+    expect(readFileSync(join(logDir, stray[0] ?? '', '00000000000000000000.log')).length).toBe(69)
     expect(names).toEqual(expect.arrayContaining(['orders-0', 'orders-1']))
   })
 
   it('a mount reads the metadata log and writes nothing', async () => {
-    const root = copied()
-    const before = readFileSync(logOf(root))
-    const names = readdirSync(root)
-    const broker = await start(root, true)
+    const logDir = copied()
+    const before = readFileSync(logOf(logDir))
+    const names = readdirSync(logDir)
+    const broker = await start(logDir, true)
     expect(broker.services.metadata.image.clusterId).toBe('OhBtE3USSg6flJqCxqDQDw')
     expect(broker.services.metadata.image.topics.size).toBe(13)
     await broker.close()
-    expect(readFileSync(logOf(root))).toEqual(before)
-    expect(readdirSync(root)).toEqual(names)
+    expect(readFileSync(logOf(logDir))).toEqual(before)
+    expect(readdirSync(logDir)).toEqual(names)
   })
 
   it('leaves the epoch of its registration in the marker of a clean stop', async () => {
-    const root = newRoot()
-    const broker = await start(root)
+    const logDir = newLogDir()
+    const broker = await start(logDir)
     const { brokerEpoch } = broker.services.metadata
     await broker.close()
     expect(brokerEpoch).toBeGreaterThan(0n)
-    const marker = readFileSync(join(root, '.kafka_cleanshutdown'), 'utf8')
+    const marker = readFileSync(join(logDir, '.kafka_cleanshutdown'), 'utf8')
     expect(marker).toBe(`{"version":0,"brokerEpoch":${brokerEpoch}}`)
   })
 })
 
 it.each([3, 10_000])('%i partitions that are made in steps have the same bytes', async (count) => {
-  const first = rootWithTopic()
-  const second = newRoot()
+  const first = logDirWithTopic()
+  const second = newLogDir()
   cpSync(first, second, { recursive: true })
   const topicId = randomUuid()
   const changes = [
     { kind: 'create-topic', name: 'wide', topicId, partitionCount: count, configs: NONE },
   ] as const
   const written: Buffer[] = []
-  for (const root of [first, second]) {
-    const store = KraftMetadataStore.open(root, { now: () => 1n })
-    const { length } = readFileSync(logOf(root))
-    if (root === first) store.apply(changes)
+  for (const logDir of [first, second]) {
+    const store = KraftMetadataStore.open(logDir, { now: () => 1n })
+    const { length } = readFileSync(logOf(logDir))
+    if (logDir === first) store.apply(changes)
     else for (const step of store.applyInSteps(changes)) await step
     store.abandon()
-    written.push(readFileSync(logOf(root)).subarray(length))
+    written.push(readFileSync(logOf(logDir)).subarray(length))
   }
   expect(written[1]).toEqual(written[0])
 })

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
 import { metadataBatch } from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_FOLDER, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { ELR_FEATURE, levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
@@ -13,7 +13,7 @@ import { registrationChange } from '../../../src/server/metadata/change-records.
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { readMetadataRecord } from '../../support/one-record.ts'
 
 const TOPIC_ID = randomUuid()
@@ -26,20 +26,20 @@ function creation(partitionCount: number): MetadataChange {
   return { kind: 'create-topic', name: 'orders', topicId: TOPIC_ID, partitionCount, configs }
 }
 
-function openWithTopic(root: string, release: string, partitionCount = 1): KraftMetadataStore {
-  const store = KraftMetadataStore.open(root, { level: levelOfRelease(release) })
+function openWithTopic(logDir: string, release: string, partitionCount = 1): KraftMetadataStore {
+  const store = KraftMetadataStore.open(logDir, { level: levelOfRelease(release) })
   store.apply([creation(partitionCount)])
   return store
 }
 
-function partitionsIn(root: string) {
-  const topics = readMetadataLog(diskFileSystem, root)?.state.topics.values() ?? []
+function partitionsIn(logDir: string) {
+  const topics = readMetadataLog(diskFileSystem, logDir)?.state.topics.values() ?? []
   return [...topics].flatMap(({ partitions }) => [...partitions.values()])
 }
 
 /** The batches about brokers and leaders, without what differs between two runs: broker epochs and the order of partitions. */
-function leadershipBatches(root: string): string[][] {
-  const dir = join(root, METADATA_FOLDER)
+function leadershipBatches(logDir: string): string[][] {
+  const dir = join(logDir, METADATA_DIR_NAME)
   const segments = segmentBases(diskFileSystem, dir).map((base) =>
     readFileSync(join(dir, logFileName(base))),
   )
@@ -68,7 +68,7 @@ describe('a stop', () => {
     ['releases/4.3.1', 2],
     ['releases/4.4.0', 2],
   ])('writes the batches that Kafka wrote last in %s', async (fixture, count) => {
-    const dir = join(temporaryFolder(), 'data')
+    const dir = join(temporaryDir(), 'data')
     cpSync(join(FIXTURES, fixture), dir, { recursive: true })
     const kafkas = leadershipBatches(dir)
     await (await Broker.start({ dir, port: 0, acceptLoss: true })).close()
@@ -85,50 +85,52 @@ describe('a stop', () => {
     ['4.1', GIVEN_UP_WITH_ELR],
     ['4.4', GIVEN_UP_WITH_ELR],
   ])('gives up the partitions of release %s, and a start leads them again', (release, givenUp) => {
-    const root = temporaryFolder()
-    openWithTopic(root, release).close()
-    expect(partitionsIn(root)).toMatchObject([{ ...givenUp, leaderEpoch: 1, partitionEpoch: 1 }])
-    KraftMetadataStore.open(root).abandon()
-    expect(partitionsIn(root)).toMatchObject([{ ...LED, leaderEpoch: 2, partitionEpoch: 2 }])
+    const logDir = temporaryDir()
+    openWithTopic(logDir, release).close()
+    expect(partitionsIn(logDir)).toMatchObject([{ ...givenUp, leaderEpoch: 1, partitionEpoch: 1 }])
+    KraftMetadataStore.open(logDir).abandon()
+    expect(partitionsIn(logDir)).toMatchObject([{ ...LED, leaderEpoch: 2, partitionEpoch: 2 }])
   })
 
   it.each([
     ['4.0', 1, GIVEN_UP_WITH_ELR],
     ['4.1', 0, GIVEN_UP],
   ])('follows a change of the feature: release %s with ELR at %i', (release, level, givenUp) => {
-    const root = temporaryFolder()
-    const store = openWithTopic(root, release)
+    const logDir = temporaryDir()
+    const store = openWithTopic(logDir, release)
     store.apply([{ kind: 'set-feature', name: ELR_FEATURE, level }])
     store.close()
-    expect(partitionsIn(root)).toMatchObject([givenUp])
+    expect(partitionsIn(logDir)).toMatchObject([givenUp])
   })
 
   it('only fences a node without partitions', () => {
-    const root = temporaryFolder()
-    KraftMetadataStore.open(root).close()
-    const broker = readMetadataLog(diskFileSystem, root)?.state.brokers.get(1)
+    const logDir = temporaryDir()
+    KraftMetadataStore.open(logDir).close()
+    const broker = readMetadataLog(diskFileSystem, logDir)?.state.brokers.get(1)
     expect(broker).toMatchObject({ fenced: true, inControlledShutdown: false })
   })
 
   it('fills several batches, which are no transaction', () => {
-    const root = temporaryFolder()
-    openWithTopic(root, '4.4', 10_001).close()
-    const sizes = leadershipBatches(root).map(({ length }) => length)
+    const logDir = temporaryDir()
+    openWithTopic(logDir, '4.4', 10_001).close()
+    const sizes = leadershipBatches(logDir).map(({ length }) => length)
     expect(sizes.slice(-3)).toEqual([10_000, 2, 1])
-    expect(partitionsIn(root).filter(({ leader }) => leader === -1)).toHaveLength(10_001)
+    expect(partitionsIn(logDir).filter(({ leader }) => leader === -1)).toHaveLength(10_001)
   })
 
   it.each<[string, MetadataChange, number]>([
     ['a deletion', { kind: 'delete-topic', topicId: TOPIC_ID }, 0],
     ['new partitions', { kind: 'create-partitions', topicId: TOPIC_ID, partitionCount: 3 }, 3],
   ])('knows of %s whose sync is under way', (_, change, count) => {
-    const root = temporaryFolder()
-    const store = openWithTopic(root, '4.4')
+    const logDir = temporaryDir()
+    const store = openWithTopic(logDir, '4.4')
     const end = store.log.logEndOffset
     const steps = store.applyInSteps([change])
     while (store.log.logEndOffset === end) steps.next()
     store.close()
-    expect(partitionsIn(root)).toMatchObject(Array.from({ length: count }, () => GIVEN_UP_WITH_ELR))
+    expect(partitionsIn(logDir)).toMatchObject(
+      Array.from({ length: count }, () => GIVEN_UP_WITH_ELR),
+    )
   })
 })
 
@@ -137,8 +139,8 @@ describe('a start', () => {
     ['was killed', false],
     ['was only fenced, as by kafkats 0.6', true],
   ])('first takes the partitions from a node that %s', (_, isFenced) => {
-    const root = temporaryFolder()
-    const killed = openWithTopic(root, '4.4')
+    const logDir = temporaryDir()
+    const killed = openWithTopic(logDir, '4.4')
     const place = { baseOffset: killed.log.logEndOffset, epoch: killed.leaderEpoch, timestamp: 1n }
     killed.abandon()
     if (isFenced) {
@@ -147,10 +149,13 @@ describe('a start', () => {
         { fenced: 1 },
       )
       const value = encodeMetadataRecord(fence, levelOfRelease('4.4'))
-      appendFileSync(join(root, METADATA_FOLDER, logFileName(0n)), metadataBatch(place, [value]))
+      appendFileSync(
+        join(logDir, METADATA_DIR_NAME, logFileName(0n)),
+        metadataBatch(place, [value]),
+      )
     }
-    KraftMetadataStore.open(root).abandon()
-    expect(leadershipBatches(root).at(-2)?.[0]).toBe('after 1: RegisterBrokerRecord')
-    expect(partitionsIn(root)).toMatchObject([{ ...LED, leaderEpoch: 2, partitionEpoch: 2 }])
+    KraftMetadataStore.open(logDir).abandon()
+    expect(leadershipBatches(logDir).at(-2)?.[0]).toBe('after 1: RegisterBrokerRecord')
+    expect(partitionsIn(logDir)).toMatchObject([{ ...LED, leaderEpoch: 2, partitionEpoch: 2 }])
   })
 })

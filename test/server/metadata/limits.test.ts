@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
-import { checkLimits } from '../../../src/server/metadata/limits.ts'
+import { checkMetadataLimits } from '../../../src/server/metadata/limits.ts'
 import { served } from '../../support/server/served.ts'
 
 const values = new Map([['consumer.session.timeout.ms', '50000']])
@@ -14,7 +14,7 @@ const ofGroup = (name: string): MetadataChange => ({
 it('refuses one entry too many, and a long name, but no change of what exists', () => {
   const groupConfigs = new Map(Array.from({ length: 49_999 }, (_, i) => [`g${i}`, values]))
   const check = (...names: string[]): void =>
-    checkLimits({ ...emptyImage('', 1), groupConfigs }, names.map(ofGroup))
+    checkMetadataLimits({ ...emptyImage('', 1), groupConfigs }, names.map(ofGroup))
   expect(() => check('new', 'g1', 'g2')).not.toThrow()
   expect(() => check('new', 'other')).toThrow('at most 50000 groups with settings')
   expect(() => check('x'.repeat(1025))).toThrow('a name has a length of 1025')
@@ -33,7 +33,7 @@ it('the settings of the broker are bounded by number and length, and can always 
   const settings = (count: number, value: string): Map<string, string> =>
     new Map(Array.from({ length: count }, (_, i) => [`unknown.${i}`, value]))
   const check = (clusterConfigs: Map<string, string>, name: string, value?: string): void =>
-    checkLimits({ ...emptyImage('', 1), clusterConfigs }, [
+    checkMetadataLimits({ ...emptyImage('', 1), clusterConfigs }, [
       {
         kind: 'configure',
         resource: { type: 'broker', name: '' },
@@ -52,7 +52,7 @@ it('the long values of all topics are bounded together', () => {
   const ofLength = (length: number) => new Map([['cleanup.policy', 'delete'.padEnd(length)]])
   const topicConfigs = new Map(Array.from({ length: 1024 }, (_, i) => [`t${i}`, ofLength(16_384)]))
   const create = (length: number): void =>
-    checkLimits({ ...emptyImage('', 1), topicConfigs }, [
+    checkMetadataLimits({ ...emptyImage('', 1), topicConfigs }, [
       {
         kind: 'create-topic',
         name: 'new',
@@ -68,13 +68,13 @@ it('the long values of all topics are bounded together', () => {
     resource: { type: 'topic', name: 't0' },
     values: ofLength(100),
   } as const
-  expect(() => checkLimits({ ...emptyImage('', 1), topicConfigs }, [shorter])).not.toThrow()
+  expect(() => checkMetadataLimits({ ...emptyImage('', 1), topicConfigs }, [shorter])).not.toThrow()
 })
 
 it('refuses an index whose entries are too far apart', () => {
   const check = (bytes: number): void => {
     const values = new Map([['index.interval.bytes', String(bytes)]])
-    checkLimits(emptyImage('', 1), [
+    checkMetadataLimits(emptyImage('', 1), [
       { kind: 'configure', resource: { type: 'topic', name: 't' }, values },
     ])
   }
@@ -86,7 +86,7 @@ it('the settings of all groups are bounded by number, and can always be changed'
   const three = new Map([...values, ['a', '1'], ['b', '1']])
   const groupConfigs = new Map(Array.from({ length: 33_333 }, (_, i) => [`g${i}`, three]))
   const check = (...names: string[]): void =>
-    checkLimits({ ...emptyImage('', 1), groupConfigs }, names.map(ofGroup))
+    checkMetadataLimits({ ...emptyImage('', 1), groupConfigs }, names.map(ofGroup))
   expect(() => check('new', 'g1')).not.toThrow()
   expect(() => check('new', 'other')).toThrow('at most 100000 settings of groups')
   groupConfigs.set('beyond', three)

@@ -23,15 +23,15 @@ import {
 } from '../../../src/internal-topics/metadata/quorum-state.ts'
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const LEVEL = 27
 
 function copied(): string {
-  const root = join(temporaryFolder(), 'data')
-  cpSync(ROOT, root, { recursive: true })
-  return root
+  const logDir = join(temporaryDir(), 'data')
+  cpSync(ROOT, logDir, { recursive: true })
+  return logDir
 }
 
 describe('what a real broker of 4.1 left', () => {
@@ -67,7 +67,7 @@ describe('what a real broker of 4.1 left', () => {
     const values = readBootstrap(diskFileSystem, ROOT)?.values ?? []
     const file = readFileSync(join(ROOT, 'bootstrap.checkpoint'))
     const times = [...batchesIn(file)].map(({ maxTimestamp }) => maxTimestamp)
-    const made = temporaryFolder()
+    const made = temporaryDir()
     const bootstrap = bootstrapAt(LEVEL)
     expect(bootstrap.values).toEqual(values)
     writeBootstrap(diskFileSystem, made, bootstrap, 5n)
@@ -85,15 +85,15 @@ describe('what a real broker of 4.1 left', () => {
     const path = join(ROOT, '__cluster_metadata-0/quorum-state')
     const state = readQuorumState(diskFileSystem, path)
     expect(state).toEqual({ version: 0, leaderId: 1, leaderEpoch: 3, voters: [1] })
-    const folder = temporaryFolder()
-    writeQuorumState(diskFileSystem, join(folder, 'quorum-state'), state)
-    expect(readFileSync(join(folder, 'quorum-state'))).toEqual(readFileSync(path))
+    const dir = temporaryDir()
+    writeQuorumState(diskFileSystem, join(dir, 'quorum-state'), state)
+    expect(readFileSync(join(dir, 'quorum-state'))).toEqual(readFileSync(path))
     const properties = {
       clusterId: 'OhBtE3USSg6flJqCxqDQDw',
       nodeId: 1,
       directoryId: 'jOvU2cd2IDYWmBxyMNSGRw',
     }
-    const file = join(folder, 'meta.properties')
+    const file = join(dir, 'meta.properties')
     writeMetaProperties(diskFileSystem, file, properties, Date.UTC(2026, 10, 21, 2, 33, 23))
     expect(readFileSync(file)).toEqual(readFileSync(join(ROOT, 'meta.properties')))
   })
@@ -118,16 +118,16 @@ describe('what a real broker of 4.1 left', () => {
   })
 
   it('continues in a new epoch in which every partition has its leader again', () => {
-    const root = copied()
-    const before = readMetadataImage(root)
-    const store = KraftMetadataStore.open(root)
+    const logDir = copied()
+    const before = readMetadataImage(logDir)
+    const store = KraftMetadataStore.open(logDir)
     expect(store.image.topics.get('keyed')?.partitions).toEqual(
       Array.from({ length: 4 }, () => ({ leaderEpoch: 6, partitionEpoch: 6 })),
     )
     expect(store.image.topicConfigs).toEqual(before?.topicConfigs)
-    const state = join(root, '__cluster_metadata-0/quorum-state')
+    const state = join(logDir, '__cluster_metadata-0/quorum-state')
     expect(readQuorumState(diskFileSystem, state).leaderEpoch).toBe(4)
-    expect(readMetadataImage(root)).toEqual(store.image)
+    expect(readMetadataImage(logDir)).toEqual(store.image)
     store.close()
   })
 })

@@ -19,12 +19,12 @@ import { planMetadata } from '../../../src/server/metadata/plan.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { diskFileSystem, writePartitionMetadata } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
-function newRoot(): string {
-  const root = join(temporaryFolder(), 'data')
-  mkdirSync(root)
-  return root
+function newLogDir(): string {
+  const logDir = join(temporaryDir(), 'data')
+  mkdirSync(logDir)
+  return logDir
 }
 
 /** Of the roots of releases. */
@@ -37,17 +37,17 @@ const ACL_NOTE =
   'the metadata has 2 access control entries, but without authorizer.class.name every client that can connect may do everything'
 
 /** A root of Kafka 4.4.0, stopped cleanly, with a deleted file that a start removes. */
-function kafkaRoot(): string {
-  const root = newRoot()
-  cpSync(join(FIXTURES, 'releases/4.4.0'), root, { recursive: true })
-  writeFileSync(join(root, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":18}')
-  writeFileSync(join(root, 't-none-0/00000000000000000000.log.deleted'), 'x')
-  return root
+function kafkaLogDir(): string {
+  const logDir = newLogDir()
+  cpSync(join(FIXTURES, 'releases/4.4.0'), logDir, { recursive: true })
+  writeFileSync(join(logDir, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":18}')
+  writeFileSync(join(logDir, 't-none-0/00000000000000000000.log.deleted'), 'x')
+  return logDir
 }
 
 /** Appends records as the only controller would. */
-function append(root: string, values: readonly Buffer[]): void {
-  const path = join(root, '__cluster_metadata-0/00000000000000000000.log')
+function append(logDir: string, values: readonly Buffer[]): void {
+  const path = join(logDir, '__cluster_metadata-0/00000000000000000000.log')
   const bytes = readFileSync(path)
   const last = [...batchesIn(bytes)].at(-1)
   const place = { baseOffset: (last?.lastOffset ?? -1n) + 1n, epoch: 1, timestamp: 1n }
@@ -61,21 +61,21 @@ function rawRecord(type: number, version: number, body: Buffer): Buffer {
 }
 
 /** A partition directory without a record. */
-function partition(root: string, name: string, topicId: string): void {
-  mkdirSync(join(root, name))
-  writePartitionMetadata(diskFileSystem, join(root, name, 'partition.metadata'), {
+function partition(logDir: string, name: string, topicId: string): void {
+  mkdirSync(join(logDir, name))
+  writePartitionMetadata(diskFileSystem, join(logDir, name, 'partition.metadata'), {
     version: 0,
     topicId,
   })
-  writeFileSync(join(root, name, '00000000000000000000.log'), '')
+  writeFileSync(join(logDir, name, '00000000000000000000.log'), '')
 }
 
 /** Every file below a directory, with its bytes. */
-function bytesOf(root: string): ReadonlyMap<string, string> {
-  const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).sort()
+function bytesOf(logDir: string): ReadonlyMap<string, string> {
+  const files = readdirSync(logDir, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(
     files.map((name) => {
-      const path = join(root, name)
+      const path = join(logDir, name)
       return [name, statSync(path).isDirectory() ? '' : readFileSync(path).toString('hex')]
     }),
   )
@@ -106,13 +106,13 @@ describe('a directory that is refused keeps every byte', () => {
       /metadata\.version of a newer Kafka has version 34/,
       /metadata versions 7 \(3\.3-IV3\) to 33 \(4\.4-IV2\).*readOnly: true/,
       () => {
-        const root = kafkaRoot()
+        const logDir = kafkaLogDir()
         const value = { name: 'metadata.version', featureLevel: 34 }
-        append(root, [
+        append(logDir, [
           encodeMetadataRecord({ type: 'FeatureLevelRecord', value }, 33),
           rawRecord(99, 0, NO_TAGS),
         ])
-        return root
+        return logDir
       },
     ],
     [
@@ -120,13 +120,13 @@ describe('a directory that is refused keeps every byte', () => {
       /metadata record of type 99 has version 0/,
       /2 of the unknown type 99, 1 TopicRecord of version 1 \(known: up to 0\).*readOnly: true/,
       () => {
-        const root = kafkaRoot()
-        append(root, [
+        const logDir = kafkaLogDir()
+        append(logDir, [
           rawRecord(99, 0, NO_TAGS),
           rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(A_TAG)),
           rawRecord(99, 0, NO_TAGS),
         ])
-        return root
+        return logDir
       },
     ],
     [
@@ -134,10 +134,10 @@ describe('a directory that is refused keeps every byte', () => {
       /metadata\.version of an older Kafka has version 6/,
       /readOnly: true/,
       () => {
-        const root = kafkaRoot()
+        const logDir = kafkaLogDir()
         const value = { name: 'metadata.version', featureLevel: 6 }
-        append(root, [encodeMetadataRecord({ type: 'FeatureLevelRecord', value }, 33)])
-        return root
+        append(logDir, [encodeMetadataRecord({ type: 'FeatureLevelRecord', value }, 33)])
+        return logDir
       },
     ],
     [
@@ -145,8 +145,8 @@ describe('a directory that is refused keeps every byte', () => {
       /metadata\.version of an older Kafka has version 1/,
       /readOnly: true.*--adopt/,
       () => {
-        const root = kafkaRoot()
-        const dir = join(root, '__cluster_metadata-0')
+        const logDir = kafkaLogDir()
+        const dir = join(logDir, '__cluster_metadata-0')
         for (const name of readdirSync(dir)) {
           if (name.endsWith('.checkpoint')) rmSync(join(dir, name))
         }
@@ -154,7 +154,7 @@ describe('a directory that is refused keeps every byte', () => {
         const record = encodeMetadataRecord({ type: 'TopicRecord', value }, 7)
         const batch = metadataBatch({ baseOffset: 0n, epoch: 1, timestamp: 1n }, [record])
         writeFileSync(join(dir, '00000000000000000000.log'), batch)
-        return root
+        return logDir
       },
     ],
     [
@@ -162,10 +162,10 @@ describe('a directory that is refused keeps every byte', () => {
       /meta\.properties has version 0/,
       /ZooKeeper; readOnly: true/,
       () => {
-        const root = newRoot()
-        writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=3\n')
-        partition(root, 'orders-0', randomUuid())
-        return root
+        const logDir = newLogDir()
+        writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=3\n')
+        partition(logDir, 'orders-0', randomUuid())
+        return logDir
       },
     ],
     [
@@ -173,10 +173,10 @@ describe('a directory that is refused keeps every byte', () => {
       /controllers 1, but this is node 2/,
       /readOnly: true/,
       () => {
-        const root = kafkaRoot()
-        const path = join(root, 'meta.properties')
+        const logDir = kafkaLogDir()
+        const path = join(logDir, 'meta.properties')
         writeFileSync(path, readFileSync(path, 'latin1').replace('node.id=1', 'node.id=2'))
-        return root
+        return logDir
       },
     ],
     [
@@ -184,9 +184,9 @@ describe('a directory that is refused keeps every byte', () => {
       /no meta\.properties/,
       /restore it/,
       () => {
-        const root = kafkaRoot()
-        rmSync(join(root, 'meta.properties'))
-        return root
+        const logDir = kafkaLogDir()
+        rmSync(join(logDir, 'meta.properties'))
+        return logDir
       },
     ],
     [
@@ -194,10 +194,10 @@ describe('a directory that is refused keeps every byte', () => {
       /other directories of orders/,
       /keep the directories of one/,
       () => {
-        const root = newRoot()
-        partition(root, 'orders-0', randomUuid())
-        partition(root, 'orders-1', randomUuid())
-        return root
+        const logDir = newLogDir()
+        partition(logDir, 'orders-0', randomUuid())
+        partition(logDir, 'orders-1', randomUuid())
+        return logDir
       },
     ],
     [
@@ -205,11 +205,11 @@ describe('a directory that is refused keeps every byte', () => {
       /topics orders and orders_copy have the same id/,
       /remove partition\.metadata/,
       () => {
-        const root = newRoot()
+        const logDir = newLogDir()
         const id = randomUuid()
-        partition(root, 'orders-0', id)
-        partition(root, 'orders_copy-0', id)
-        return root
+        partition(logDir, 'orders-0', id)
+        partition(logDir, 'orders_copy-0', id)
+        return logDir
       },
     ],
     [
@@ -217,9 +217,9 @@ describe('a directory that is refused keeps every byte', () => {
       /more than 99999 partitions/,
       /move the directory/,
       () => {
-        const root = newRoot()
-        partition(root, 'backup-2024010100', randomUuid())
-        return root
+        const logDir = newLogDir()
+        partition(logDir, 'backup-2024010100', randomUuid())
+        return logDir
       },
     ],
     [
@@ -227,49 +227,49 @@ describe('a directory that is refused keeps every byte', () => {
       /bootstrap\.checkpoint/,
       /remove the file/,
       () => {
-        const root = newRoot()
-        writeFileSync(join(root, 'bootstrap.checkpoint'), 'x'.repeat(100))
-        return root
+        const logDir = newLogDir()
+        writeFileSync(join(logDir, 'bootstrap.checkpoint'), 'x'.repeat(100))
+        return logDir
       },
     ],
   ]
 
   it.each(CASES)('%s', async (_, message, hint, make) => {
-    const root = make()
-    const before = bytesOf(root)
-    const error: unknown = await Broker.start({ dir: root, port: 0 }).catch(
+    const logDir = make()
+    const before = bytesOf(logDir)
+    const error: unknown = await Broker.start({ dir: logDir, port: 0 }).catch(
       (reason: unknown) => reason,
     )
     if (!(error instanceof KafkatsError)) throw new Error('it was not refused', { cause: error })
     expect(error.message).toMatch(message)
     expect(error.hint).toMatch(hint)
-    expect(error.file).toContain(root)
-    expect(bytesOf(root)).toEqual(before)
+    expect(error.file).toContain(logDir)
+    expect(bytesOf(logDir)).toEqual(before)
   })
 
   it('another release than the one that it has', async () => {
-    const root = kafkaRoot()
-    const before = bytesOf(root)
-    const start = Broker.start({ dir: root, port: 0, releaseVersion: '4.1' })
+    const logDir = kafkaLogDir()
+    const before = bytesOf(logDir)
+    const start = Broker.start({ dir: logDir, port: 0, releaseVersion: '4.1' })
     await expect(start).rejects.toThrow(/metadata\.version 33 already, not 27/)
-    expect(bytesOf(root)).toEqual(before)
+    expect(bytesOf(logDir)).toEqual(before)
   })
 
   it('an unknown release', async () => {
-    const root = newRoot()
-    const start = Broker.start({ dir: root, port: 0, releaseVersion: '4.9' })
+    const logDir = newLogDir()
+    const start = Broker.start({ dir: logDir, port: 0, releaseVersion: '4.9' })
     await expect(start).rejects.toThrow(/"4\.9" is not a known release/)
-    expect(readdirSync(root)).toEqual([])
+    expect(readdirSync(logDir)).toEqual([])
   })
 })
 
 it('the advice for a copied partition directory works', async () => {
-  const root = newRoot()
+  const logDir = newLogDir()
   const id = randomUuid()
-  partition(root, 'orders-0', id)
-  partition(root, 'orders_copy-0', id)
-  rmSync(join(root, 'orders_copy-0/partition.metadata'))
-  const broker = await Broker.start({ dir: root, port: 0 })
+  partition(logDir, 'orders-0', id)
+  partition(logDir, 'orders_copy-0', id)
+  rmSync(join(logDir, 'orders_copy-0/partition.metadata'))
+  const broker = await Broker.start({ dir: logDir, port: 0 })
   const { topics } = broker.services.metadata.image
   expect(topics.get('orders')?.topicId).toBe(id)
   expect(topics.get('orders_copy')?.topicId).not.toBe(id)
@@ -277,9 +277,9 @@ it('the advice for a copied partition directory works', async () => {
 })
 
 it.each([true, false])('ACLs, which have no effect, are noted (readOnly: %s)', async (readOnly) => {
-  const root = kafkaRoot()
+  const logDir = kafkaLogDir()
   for (let start = 1; start <= 2; start++) {
-    const broker = await Broker.start({ dir: root, port: 0, readOnly, acceptLoss: true })
+    const broker = await Broker.start({ dir: logDir, port: 0, readOnly, acceptLoss: true })
     expect(broker.notes, `start ${start}`).toEqual([ACL_NOTE, ...(readOnly ? ABSENT_NOTES : [])])
     await broker.close()
   }
@@ -287,10 +287,10 @@ it.each([true, false])('ACLs, which have no effect, are noted (readOnly: %s)', a
 
 describe('a mount of a directory of a newer Kafka', () => {
   it('leaves out unknown records and unknown tagged fields, and reports it', async () => {
-    const root = kafkaRoot()
-    append(root, [rawRecord(99, 0, NO_TAGS), rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(A_TAG))])
-    const before = bytesOf(root)
-    const broker = await Broker.start({ dir: root, port: 0, readOnly: true })
+    const logDir = kafkaLogDir()
+    append(logDir, [rawRecord(99, 0, NO_TAGS), rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(A_TAG))])
+    const before = bytesOf(logDir)
+    const broker = await Broker.start({ dir: logDir, port: 0, readOnly: true })
     expect(broker.services.metadata.image.topics.has('tomorrow')).toBe(true)
     expect(broker.notes).toEqual([
       'a newer Kafka wrote metadata records that are left out: 1 of the unknown type 99, 1 TopicRecord of version 1 (known: up to 0)',
@@ -298,7 +298,7 @@ describe('a mount of a directory of a newer Kafka', () => {
       ...ABSENT_NOTES,
     ])
     await broker.close()
-    expect(bytesOf(root)).toEqual(before)
+    expect(bytesOf(logDir)).toEqual(before)
   })
 
   it.each([
@@ -308,9 +308,9 @@ describe('a mount of a directory of a newer Kafka', () => {
   ])(
     'takes the topics from the directories if a version added %s without a tag',
     async (_, addition) => {
-      const root = kafkaRoot()
-      append(root, [rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(addition))])
-      await using broker = await Broker.start({ dir: root, port: 0, readOnly: true })
+      const logDir = kafkaLogDir()
+      append(logDir, [rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(addition))])
+      await using broker = await Broker.start({ dir: logDir, port: 0, readOnly: true })
       expect(broker.notes.join()).toMatch(
         /topics come from the directory names.*TopicRecord has version 1/,
       )
@@ -320,15 +320,15 @@ describe('a mount of a directory of a newer Kafka', () => {
 })
 
 it('a mount of a directory of ZooKeeper notes what it cannot know', async () => {
-  const root = newRoot()
-  writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=3\n')
-  partition(root, 'orders-0', randomUuid())
-  const before = bytesOf(root)
-  const broker = await Broker.start({ dir: root, port: 0, readOnly: true })
+  const logDir = newLogDir()
+  writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=3\n')
+  partition(logDir, 'orders-0', randomUuid())
+  const before = bytesOf(logDir)
+  const broker = await Broker.start({ dir: logDir, port: 0, readOnly: true })
   expect(broker.services.metadata.image.topics.has('orders')).toBe(true)
   expect(broker.notes).toEqual([expect.stringMatching(/ZooKeeper.*configs.*defaults/)])
   await broker.close()
-  expect(bytesOf(root)).toEqual(before)
+  expect(bytesOf(logDir)).toEqual(before)
 })
 
 describe('the directories of Kafka releases', () => {
@@ -337,9 +337,9 @@ describe('the directories of Kafka releases', () => {
     ['4.3.1', 30],
     ['4.4.0', 33],
   ])('%s is mounted, taken over at its level, and opened again', async (release, level) => {
-    const root = newRoot()
-    cpSync(join(FIXTURES, 'releases', release), root, { recursive: true })
-    const mount = await Broker.start({ dir: root, port: 0, readOnly: true })
+    const logDir = newLogDir()
+    cpSync(join(FIXTURES, 'releases', release), logDir, { recursive: true })
+    const mount = await Broker.start({ dir: logDir, port: 0, readOnly: true })
     expect(mount.notes).toEqual([ACL_NOTE, ...ABSENT_NOTES])
     expect(mount.services.metadata.image.features.get('metadata.version')).toBe(level)
     const topics = [...mount.services.metadata.image.topics.keys()]
@@ -347,11 +347,11 @@ describe('the directories of Kafka releases', () => {
     expect(mount.logs.logs.get('t-none-0')?.log.logEndOffset).toBe(400n)
     await mount.close()
 
-    expect(planMetadata(root).level).toBe(level)
-    const writer = await Broker.start({ dir: root, port: 0, acceptLoss: true })
+    expect(planMetadata(logDir).level).toBe(level)
+    const writer = await Broker.start({ dir: logDir, port: 0, acceptLoss: true })
     expect(writer.services.metadata.image.features.get('metadata.version')).toBe(level)
     await writer.close()
-    const again = await Broker.start({ dir: root, port: 0 })
+    const again = await Broker.start({ dir: logDir, port: 0 })
     expect([...again.services.metadata.image.topics.keys()]).toEqual(topics)
     await again.close()
   })

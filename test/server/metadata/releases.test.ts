@@ -11,7 +11,7 @@ import {
 } from '../../../src/internal-topics/metadata/releases.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 describe('levelOfRelease', () => {
   it.each([
@@ -53,11 +53,11 @@ describe('the features of a new cluster', () => {
   })
 
   it('a formatted directory of 4.4.0 that was never started begins with those of its snapshot', () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const keep = /4\.4\.0$|meta\.properties$|__cluster_metadata-0$|-0000000000\.checkpoint$/
     const filter = (path: string): boolean => keep.test(path)
-    cpSync(join(FIXTURES, 'releases/4.4.0'), root, { recursive: true, filter })
-    const { bootstrap, level } = planMetadata(root, {})
+    cpSync(join(FIXTURES, 'releases/4.4.0'), logDir, { recursive: true, filter })
+    const { bootstrap, level } = planMetadata(logDir, {})
     expect(level).toBe(33)
     expect(bootstrap).toEqual(bootstrapAt(33))
   })

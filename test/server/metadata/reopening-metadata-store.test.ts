@@ -16,7 +16,7 @@ import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps
 import { HeldSyncs } from '../../storage/flush/held-syncs.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const ROOT = '/data'
 const LOCK = { owner: { pid: 1, host: 'test', startTime: '0' }, isAlive: () => false }
@@ -33,7 +33,7 @@ it('metadata is served while its log cannot be written, and changes when it can'
   const opening = {
     open: () =>
       KraftMetadataStore.openInSteps(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK }),
-    isThere: () => isThere,
+    dirExists: () => isThere,
   }
   const first = ReopeningMetadataStore.open(opening, undefined)
   first.apply(creationOf('a'))
@@ -55,9 +55,9 @@ it('metadata is served while its log cannot be written, and changes when it can'
 })
 
 it('begins no other log in a directory that is being copied back', () => {
-  const root = temporaryFolder()
-  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
-  const opening = { open: () => KraftMetadataStore.openInSteps(root), isThere: () => true }
+  const logDir = temporaryDir()
+  const [dir, away] = [join(logDir, '__cluster_metadata-0'), join(logDir, 'away')]
+  const opening = { open: () => KraftMetadataStore.openInSteps(logDir), dirExists: () => true }
   const store = ReopeningMetadataStore.open(opening, undefined)
   store.apply(creationOf('a'))
   renameSync(dir, away)
@@ -72,11 +72,11 @@ it('begins no other log in a directory that is being copied back', () => {
 })
 
 it('a change whose sync failed while the directory was away does not count when that is back', () => {
-  const root = temporaryFolder()
-  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
+  const logDir = temporaryDir()
+  const [dir, away] = [join(logDir, '__cluster_metadata-0'), join(logDir, 'away')]
   const opening = {
-    open: () => KraftMetadataStore.openInSteps(root),
-    isThere: () => existsSync(dir),
+    open: () => KraftMetadataStore.openInSteps(logDir),
+    dirExists: () => existsSync(dir),
   }
   const store = ReopeningMetadataStore.open(opening, undefined)
   vi.spyOn(store.log ?? expect.fail('no log'), 'flush').mockImplementation(function (this: Log) {
@@ -122,7 +122,7 @@ describe('a change in steps', () => {
     const syncs = new HeldSyncs(disk)
     const opening = {
       open: () => KraftMetadataStore.openInSteps(ROOT, { fs: syncs, lock: LOCK }),
-      isThere: () => true,
+      dirExists: () => true,
     }
     const store = ReopeningMetadataStore.open(opening, undefined)
     syncs.onLoop.length = 0
@@ -197,7 +197,7 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   fs.makeDirectory(ROOT)
   const open = (): KraftMetadataStore => KraftMetadataStore.open(ROOT, { fs })
   const store = ReopeningMetadataStore.open(
-    { open: () => KraftMetadataStore.openInSteps(ROOT, { fs }), isThere: () => true },
+    { open: () => KraftMetadataStore.openInSteps(ROOT, { fs }), dirExists: () => true },
     undefined,
   )
   fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
@@ -211,11 +211,11 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
 })
 
 it('a directory that was moved away and back takes changes again, and has none that it refused', () => {
-  const root = temporaryFolder()
-  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
+  const logDir = temporaryDir()
+  const [dir, away] = [join(logDir, '__cluster_metadata-0'), join(logDir, 'away')]
   const opening = {
-    open: () => KraftMetadataStore.openInSteps(root),
-    isThere: () => existsSync(dir),
+    open: () => KraftMetadataStore.openInSteps(logDir),
+    dirExists: () => existsSync(dir),
   }
   const store = ReopeningMetadataStore.open(opening, undefined)
   renameSync(dir, away)
@@ -234,7 +234,10 @@ it.each(['retry', 'close'] as const)(
     const open = (disk = fs): KraftMetadataStore =>
       KraftMetadataStore.open(ROOT, { fs: disk, lock: LOCK })
     const store = ReopeningMetadataStore.open(
-      { open: () => KraftMetadataStore.openInSteps(ROOT, { fs, lock: LOCK }), isThere: () => true },
+      {
+        open: () => KraftMetadataStore.openInSteps(ROOT, { fs, lock: LOCK }),
+        dirExists: () => true,
+      },
       undefined,
     )
     const { topicId } = store.apply(creationOf('a')).topics.get('a') ?? expect.fail('no topic')
@@ -277,7 +280,7 @@ it('a log is opened again in steps; meanwhile its metadata is served, and a chan
   fs.makeDirectory(ROOT)
   const open = (): Steps<KraftMetadataStore> =>
     KraftMetadataStore.openInSteps(ROOT, { fs, lock: LOCK })
-  const store = ReopeningMetadataStore.open({ open, isThere: () => true }, undefined)
+  const store = ReopeningMetadataStore.open({ open, dirExists: () => true }, undefined)
   const { topics } = store.apply(creationOf('wide', 10_000))
   fs.failWhen((operation) => operation === 'sync')
   expect(() => store.apply(creationOf('lost'))).toThrow(StorageIoError)

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
-import { METADATA_FOLDER, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
 import { NEWEST_LEVEL } from '../../../src/internal-topics/metadata/releases.ts'
 import { snapshotsIn } from '../../../src/internal-topics/metadata/snapshot-files.ts'
@@ -17,20 +17,20 @@ import { diskFileSystem, type OpenFile, segmentBases } from '../../../src/storag
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { metadataLines } from '../../support/metadata-lines.ts'
 import { changeFor, draws, plainImage } from '../../support/server/metadata-changes.ts'
 import { verified } from '../../support/verified.ts'
 
 const BETWEEN = 20_000
 
-function snapshotOf(root: string, store: KraftMetadataStore): void {
+function snapshotOf(logDir: string, store: KraftMetadataStore): void {
   store.log.roll()
-  writeSnapshot(diskFileSystem, root, store.log.logEndOffset, 1n)
+  writeSnapshot(diskFileSystem, logDir, store.log.logEndOffset, 1n)
 }
 
-function offsetsIn(root: string): { segments: readonly bigint[]; snapshots: readonly bigint[] } {
-  const dir = join(root, METADATA_FOLDER)
+function offsetsIn(logDir: string): { segments: readonly bigint[]; snapshots: readonly bigint[] } {
+  const dir = join(logDir, METADATA_DIR_NAME)
   const snapshots = snapshotsIn(diskFileSystem, dir).map(({ offset }) => offset)
   return { segments: segmentBases(diskFileSystem, dir), snapshots }
 }
@@ -45,17 +45,17 @@ function opened(
   snapshots: MetadataSnapshots
   grow: (name?: string, bytes?: number) => bigint
 } {
-  const root = temporaryFolder()
-  const opening = { open: () => KraftMetadataStore.openInSteps(root), isThere: () => true }
+  const logDir = temporaryDir()
+  const opening = { open: () => KraftMetadataStore.openInSteps(logDir), dirExists: () => true }
   const store = ReopeningMetadataStore.open(opening, undefined)
-  const snapshots = new MetadataSnapshots({ root, store, bytesBetween: BETWEEN, finishDeletions })
+  const snapshots = new MetadataSnapshots({ logDir, store, bytesBetween: BETWEEN, finishDeletions })
   atEndOfTest(() => snapshots.close().then(() => store.close()))
   const grow = (name = 'a', bytes = BETWEEN + 2000): bigint => {
     const values = new Map([['text', String(store.lastOffset).padEnd(bytes)]])
     store.apply([{ kind: 'configure', resource: { type: 'group', name }, values }])
     return store.lastOffset + 1n
   }
-  return { root, store, snapshots, grow }
+  return { root: logDir, store, snapshots, grow }
 }
 
 it('a snapshot holds what the log before it holds', async () => {
@@ -64,16 +64,16 @@ it('a snapshot holds what the log before it holds', async () => {
       fc.array(draws, { maxLength: 30 }),
       fc.integer({ min: 7, max: NEWEST_LEVEL }),
       (drawn, level) => {
-        const root = temporaryFolder()
-        const store = KraftMetadataStore.open(root, { level })
+        const logDir = temporaryDir()
+        const store = KraftMetadataStore.open(logDir, { level })
         for (const draw of drawn) {
           const change = changeFor(draw, store.image)
           if (change !== undefined) store.apply([change])
         }
-        snapshotOf(root, store)
+        snapshotOf(logDir, store)
         store.abandon()
-        rmSync(join(root, METADATA_FOLDER, '00000000000000000000.log'))
-        expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(
+        rmSync(join(logDir, METADATA_DIR_NAME, '00000000000000000000.log'))
+        expect(plainImage(readMetadataImage(logDir) ?? expect.fail())).toEqual(
           plainImage(store.image),
         )
       },
@@ -88,13 +88,13 @@ it('a snapshot holds what the log before it holds', async () => {
 it.each(['broker-4.1.0', 'releases/4.2.1', 'releases/4.4.0'])(
   'a snapshot of %s has its records and its voters',
   (fixture) => {
-    const root = temporaryFolder()
-    cpSync(join(FIXTURES, fixture), root, { recursive: true })
-    const store = KraftMetadataStore.open(root)
-    const before = readMetadataLog(diskFileSystem, root) ?? expect.fail()
-    snapshotOf(root, store)
+    const logDir = temporaryDir()
+    cpSync(join(FIXTURES, fixture), logDir, { recursive: true })
+    const store = KraftMetadataStore.open(logDir)
+    const before = readMetadataLog(diskFileSystem, logDir) ?? expect.fail()
+    snapshotOf(logDir, store)
     store.abandon()
-    const after = readMetadataLog(diskFileSystem, root) ?? expect.fail()
+    const after = readMetadataLog(diskFileSystem, logDir) ?? expect.fail()
     expect(after.snapshotOffset).toBe(before.endOffset)
     expect(metadataLines(after.state)).toEqual(metadataLines(before.state))
     expect([after.voters, after.lastEpoch]).toEqual([before.voters, before.lastEpoch])
@@ -104,61 +104,65 @@ it.each(['broker-4.1.0', 'releases/4.2.1', 'releases/4.4.0'])(
 )
 
 it('keeps two snapshots and the log after the older one', async () => {
-  const { root, store, snapshots, grow } = opened()
+  const { root: logDir, store, snapshots, grow } = opened()
   await snapshots.takeIfDue()
-  expect(offsetsIn(root)).toEqual({ segments: [0n], snapshots: [] })
+  expect(offsetsIn(logDir)).toEqual({ segments: [0n], snapshots: [] })
   const ends: bigint[] = []
   for (let i = 0; i < 3; i++) {
     grow()
     ends.push(grow())
     await snapshots.takeIfDue()
   }
-  expect(offsetsIn(root)).toEqual({ segments: ends.slice(1), snapshots: ends.slice(1) })
-  expect(verified([root]).findings.filter(({ severity }) => severity === 'error')).toEqual([])
+  expect(offsetsIn(logDir)).toEqual({ segments: ends.slice(1), snapshots: ends.slice(1) })
+  expect(verified([logDir]).findings.filter(({ severity }) => severity === 'error')).toEqual([])
   // As `verify` advises for a damaged one.
-  rmSync(snapshotsIn(diskFileSystem, join(root, METADATA_FOLDER)).at(-1)?.file ?? '')
-  expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(plainImage(store.image))
+  rmSync(snapshotsIn(diskFileSystem, join(logDir, METADATA_DIR_NAME)).at(-1)?.file ?? '')
+  expect(plainImage(readMetadataImage(logDir) ?? expect.fail())).toEqual(plainImage(store.image))
 })
 
 it('waits until the log has grown by the size of the last snapshot', async () => {
-  const { root, snapshots, grow } = opened()
+  const { root: logDir, snapshots, grow } = opened()
   grow('a')
   const end = grow('b')
   await snapshots.takeIfDue()
   grow()
   await snapshots.takeIfDue()
-  expect(offsetsIn(root).snapshots).toEqual([end])
+  expect(offsetsIn(logDir).snapshots).toEqual([end])
 })
 
 it('writes none before the directories of deleted topics are gone, and changes do not wait for that', async () => {
   let finish: (() => void) | undefined
-  const { root, snapshots, grow } = opened(function* () {
+  const {
+    root: logDir,
+    snapshots,
+    grow,
+  } = opened(function* () {
     yield new Promise<void>((resolve) => (finish = resolve))
   })
   const end = grow()
   const taken = snapshots.takeIfDue()
   await expect.poll(() => finish).toBeDefined()
   grow()
-  expect(offsetsIn(root).snapshots).toEqual([])
+  expect(offsetsIn(logDir).snapshots).toEqual([])
   finish?.()
   await taken
-  expect(offsetsIn(root).snapshots).toEqual([end])
+  expect(offsetsIn(logDir).snapshots).toEqual([end])
 })
 
 it('reports a failure once, and removes nothing', async () => {
-  const { root, snapshots, grow } = opened()
+  const { root: logDir, snapshots, grow } = opened()
   const end = grow()
-  const first = join(root, METADATA_FOLDER, '00000000000000000000.log')
+  const first = join(logDir, METADATA_DIR_NAME, '00000000000000000000.log')
   writeFileSync(first, readFileSync(first).fill(7, 150, 160))
   await expect(snapshots.takeIfDue()).rejects.toThrow(/damaged/)
   await snapshots.takeIfDue()
-  expect(offsetsIn(root)).toEqual({ segments: [0n, end], snapshots: [] })
+  expect(offsetsIn(logDir)).toEqual({ segments: [0n, end], snapshots: [] })
 })
 
 it('a reader does without an old segment that goes while it reads', () => {
-  const root = temporaryFolder()
-  const store = KraftMetadataStore.open(root)
-  snapshotOf(root, store)
+  const logDir = temporaryDir()
+  const store = KraftMetadataStore.open(logDir)
+  snapshotOf(logDir, store)
   store.close()
   class Removing extends ForwardingFileSystem {
     override open(path: string): OpenFile {
@@ -166,12 +170,12 @@ it('a reader does without an old segment that goes while it reads', () => {
       return super.open(path, 'read')
     }
   }
-  const { endOffset } = readMetadataLog(diskFileSystem, root) ?? expect.fail()
-  expect(readMetadataLog(new Removing(diskFileSystem), root)?.endOffset).toBe(endOffset)
+  const { endOffset } = readMetadataLog(diskFileSystem, logDir) ?? expect.fail()
+  expect(readMetadataLog(new Removing(diskFileSystem), logDir)?.endOffset).toBe(endOffset)
 })
 
 it('a broker takes them, finishes deletions first, and starts from them', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const brokerConfig = { 'metadata.log.max.record.bytes.between.snapshots': '1' }
   const broker = await Broker.start({
     dir,

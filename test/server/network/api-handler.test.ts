@@ -6,14 +6,14 @@ import { readRequestStart, readResponse, writeRequest } from '../../../src/proto
 import { LIST_GROUPS_REQUEST } from '../../../src/protocol/messages/list-groups-request.ts'
 import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
 import { serveApi } from '../../../src/server/network/api-handler.ts'
-import { FileRecords } from '../../../src/server/network/file-records.ts'
+import { SegmentRecords } from '../../../src/server/network/file-records.ts'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
 import { lengthOf } from '../../../src/server/network/response.ts'
 import { type Lane, SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
-import { fill } from '../../../src/server/network/whole-response.ts'
+import { copyResponseParts } from '../../../src/server/network/whole-response.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { RequestSchedule } from '../../../src/server/scheduling/request-schedule.ts'
 
 /** The context of a request that has come through `lane`, with only those parts of a connection that a test needs. */
@@ -23,13 +23,13 @@ function contextIn(lane: Lane, connection: object = {}): RequestContext {
 }
 
 it('a file that is closed while a long answer is written is sent all the same', async () => {
-  const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryFolder(), 'log'), 'create')
+  const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryDir(), 'log'), 'create')
   file.write(Buffer.from('records'), 0)
   const partitions = Array.from({ length: 10_000 }, (_, partitionIndex) => ({
     ...{ partitionIndex, errorCode: 0, highWatermark: 1n },
     get records() {
       if (partitionIndex === 9000) file.close()
-      return partitionIndex === 0 ? new FileRecords({ file, position: 0, length: 7 }) : null
+      return partitionIndex === 0 ? new SegmentRecords({ file, position: 0, length: 7 }) : null
     },
   }))
   const apiVersion = 4
@@ -46,12 +46,12 @@ it('a file that is closed while a long answer is written is sent all the same', 
   if (typeof answer === 'string') expect.fail(answer)
 
   const sent = Buffer.alloc(lengthOf(answer.parts))
-  fill(sent, 0, answer.parts)
+  copyResponseParts(sent, 0, answer.parts)
   expect(sent.readInt32BE(0)).toBe(sent.length - 4)
   const { responses = [] } = readResponse(FETCH_RESPONSE, sent.subarray(4), apiVersion).value
   expect(responses[0]?.partitions?.[0]?.records).toEqual(Buffer.from('records'))
   answer.release?.()
-  expect(() => fill(sent, 0, answer.parts)).toThrow('the file is closed')
+  expect(() => copyResponseParts(sent, 0, answer.parts)).toThrow('the file is closed')
 })
 
 it.each([

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
-import { FileRecords } from '../../../src/server/network/file-records.ts'
+import { SegmentRecords } from '../../../src/server/network/file-records.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 function sizesAround(close: 'before' | 'after'): readonly number[] {
-  const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryFolder(), 'log'), 'create')
-  const records = new FileRecords({ file, position: 0, length: 100 })
+  const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryDir(), 'log'), 'create')
+  const records = new SegmentRecords({ file, position: 0, length: 100 })
   const bytesOf = (): number => {
     const writer = new ProtocolWriter()
     writer.records(records)

@@ -13,7 +13,7 @@ import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const MIB = 1_048_576
@@ -224,7 +224,7 @@ it('uses the memory of a frame again once it is answered, if its handler wants t
 })
 
 it('sends ranges of files between bytes, and releases them when they are sent', async () => {
-  const path = join(temporaryFolder(), 'data')
+  const path = join(temporaryDir(), 'data')
   const bytes = Buffer.alloc(10 * MIB, 'kafkats ')
   writeFileSync(path, bytes)
   const file = diskFileSystem.open(path, 'read')
@@ -442,7 +442,7 @@ it('a crowd of producers is read ahead by eight shares, unless frames wait for m
 })
 
 it('sends the ranges of more files than may be open, also beside readers that have all buffers', async () => {
-  const path = join(temporaryFolder(), 'data')
+  const path = join(temporaryDir(), 'data')
   const bytes = Buffer.from(Uint32Array.from({ length: MIB / 4 }, (_, i) => i).buffer)
   writeFileSync(path, bytes)
   const pool = new DescriptorPool(diskFileSystem, 10)

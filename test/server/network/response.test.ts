@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { nextPieceBytes, Pace } from '../../../src/server/network/response.ts'
+import { nextPieceBytes, ResponsePace } from '../../../src/server/network/response.ts'
 
 const FIRST = 256 * 1024
 
@@ -27,7 +27,7 @@ it('a quick reader gets large pieces soon, and small ones again when it becomes 
 })
 
 it('answers that fill no piece do not show that a reader takes larger ones', () => {
-  const pace = new Pace()
+  const pace = new ResponsePace()
   for (let i = 0; i < 20; i++) {
     pace.begin()
     pace.next(1000)

@@ -21,7 +21,7 @@ import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { MutatedRequests, sendMutated } from '../../support/protocol/mutated-requests.ts'
 import { runs, SEED } from '../../support/part.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Many clients, bad clients and damaged requests; the others must continue. */
 
@@ -43,7 +43,7 @@ afterEach(async () => {
 
 async function start(): Promise<Broker> {
   const broker = await startBroker({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     brokerConfig: {
       'auto.create.topics.enable': 'false',

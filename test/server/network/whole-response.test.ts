@@ -7,7 +7,7 @@ import { afterEach, expect, it } from 'vitest'
 import { writeWhole } from '../../../src/server/network/whole-response.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { runs } from '../../support/part.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const MIB = 1024 * 1024
 const CONTENT = Buffer.from(Uint32Array.from({ length: MIB / 2 }, (_, i) => i * 2654435761).buffer)
@@ -31,7 +31,7 @@ async function pair(): Promise<{ socket: Socket; reader: Socket }> {
 }
 
 function logFile() {
-  const path = join(temporaryFolder(), '00000000000000000000.log')
+  const path = join(temporaryDir(), '00000000000000000000.log')
   writeFileSync(path, CONTENT)
   return diskFileSystem.open(path, 'read')
 }

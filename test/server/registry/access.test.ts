@@ -11,7 +11,7 @@ import {
 import { expect, it } from 'vitest'
 import { scramVerifier } from '../../../src/server/security/scram.ts'
 import { Users } from '../../../src/server/security/users.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { served } from '../../support/server/served.ts'
 
@@ -42,7 +42,7 @@ it('without users it refuses web pages, and bodies that a form can send', async 
 })
 
 it("it has the broker's TLS, users and ACLs", async () => {
-  const { cert, key } = makeCertificate(temporaryFolder())
+  const { cert, key } = makeCertificate(temporaryDir())
   const broker = await served({
     schemaRegistry: true,
     tls: { cert, key },

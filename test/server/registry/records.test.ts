@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Read from '../../../src/commands/read.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { SchemaLog } from '../../support/schema-log.ts'
 import { avro, servedRegistry } from '../../support/server/registry.ts'
@@ -36,7 +36,7 @@ it.each([
 ])(
   'a registered schema with %s is written and read in a backup',
   async (_, decoder, body, value) => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const { broker, ask } = await servedRegistry({ dir, topics: { t: {} } })
     await ask('PUT /config', { validateNewSchemas: false })
     expect(await ask('POST /subjects/t-value/versions', body)).toMatchObject({ id: 1 })

@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { part } from '../../support/part.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { BIN } from '../../support/run-bin.ts'
@@ -62,7 +62,7 @@ it("the records are Confluent's, and compaction frees no id", async () => {
 })
 
 it('answered writes survive a kill', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await serveCommand(dir)
   const answered: { id: number }[] = []
   await Promise.allSettled(
@@ -131,7 +131,7 @@ it.each([
 })
 
 it('a port that is taken stops the start before anything is written', async () => {
-  const [dir, { port }] = [temporaryFolder(), (await served()).address]
+  const [dir, { port }] = [temporaryDir(), (await served()).address]
   await expect(served({ dir, schemaRegistry: { port } })).rejects.toMatchObject({
     code: 'EADDRINUSE',
     port,
@@ -140,7 +140,7 @@ it('a port that is taken stops the start before anything is written', async () =
 })
 
 describe('read-only', () => {
-  const original = temporaryFolder()
+  const original = temporaryDir()
   beforeAll(async () => {
     await using broker = await startBroker({ dir: original, schemaRegistry: true })
     const ask = registryAt(broker.schemaRegistryUrl)
@@ -153,7 +153,7 @@ describe('read-only', () => {
     await ask('DELETE /subjects/Third?permanent=true')
   })
   const copy = () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     cpSync(original, dir, { recursive: true })
     return dir
   }
@@ -169,7 +169,7 @@ describe('read-only', () => {
     it('serves all ids past a stale high watermark, and changes no file', async () => {
       const dir = copy()
       writeFileSync(join(dir, 'replication-offset-checkpoint'), '0\n1\n_schemas 0 1\n')
-      const before = folderState(dir)
+      const before = dirState(dir)
       const { ask } = await start(dir)
       expect(await ask('GET /subjects')).toEqual([':.qa:s', 'First', 'Second'])
       expect(await ask('GET /schemas/ids/3')).toMatchObject(avro('Third'))
@@ -177,7 +177,7 @@ describe('read-only', () => {
       expect(await ask('POST /subjects/Second/versions', avro('Second'))).toMatchObject({ id: 2 })
       expect(await ask('POST /subjects/new/versions', avro('R'))).toMatchObject(refusal(42205))
       expect(await ask('PUT /mode', { mode: 'READWRITE' })).toMatchObject(refusal(42205))
-      expect(folderState(dir)).toEqual(before)
+      expect(dirState(dir)).toEqual(before)
     })
 
     const harms = [

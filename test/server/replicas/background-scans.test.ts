@@ -6,7 +6,7 @@ import { Log, type LogOptions } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { BatchScanner } from '../../../src/storage/segments/batch-scanner.ts'
 import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 function append(log: Log, count: number, valueBytes: number): void {
   for (let i = 0; i < count; i++) {
@@ -26,7 +26,7 @@ function opened(dir: string, options: LogOptions): Log {
 
 /** With 8000 batches in 3 MB. */
 function written(config: Readonly<Record<string, string>>): Log {
-  const log = opened(`${temporaryFolder()}/orders-0`, { config })
+  const log = opened(`${temporaryDir()}/orders-0`, { config })
   append(log, 8000, 300)
   return log
 }
@@ -118,7 +118,7 @@ it('a large transaction index of a log that is only read is read in the backgrou
 })
 
 it('a transaction that is open below the log start leaves no long walk for the last stable offset', () => {
-  const log = opened(`${temporaryFolder()}/orders-0`, { config: SPARSE })
+  const log = opened(`${temporaryDir()}/orders-0`, { config: SPARSE })
   const producer = { producerId: 1n, producerEpoch: 0, baseSequence: 0 }
   const builder = new BatchBuilder({ ...producer, isTransactional: true })
   builder.append(1n, { key: null, value: null })

@@ -35,13 +35,13 @@ it('a log has each acknowledged batch of a crowd once, if another thread writes 
   const { writer } = log.segments[0]?.file ?? {}
   if (!(writer instanceof WriterThread)) expect.fail('no thread')
   // As with a disk that is behind all the time.
-  const takes = writer.takes.bind(writer)
-  vi.spyOn(writer, 'takes').mockImplementation((length) => {
+  const takes = writer.shouldTake.bind(writer)
+  vi.spyOn(writer, 'shouldTake').mockImplementation((length) => {
     writer.noteWrite(Infinity)
     return takes(length)
   })
   const write = vi.spyOn(writer, 'write')
-  await expect.poll(() => writer.takes(VALUE_BYTES)).toBe(true)
+  await expect.poll(() => writer.shouldTake(VALUE_BYTES)).toBe(true)
 
   const sent: { offset: bigint; key: string; isAborted: boolean }[] = []
   const produce = async (index: number): Promise<void> => {

@@ -208,7 +208,7 @@ it('the last step of a fetch asks no log for its last stable offset', async () =
 
 it('looks only once at a log whose producers are being replayed', async () => {
   const { replicas, parts } = await servedParts(PARTITIONS)
-  const looks = vi.spyOn(replicas.scans, 'hasProducers').mockReturnValue(false)
+  const looks = vi.spyOn(replicas.scans, 'hasProducerState').mockReturnValue(false)
   const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
   expect(runToCompletion(readFetch(replicas, { parts, ...limits })).isComplete).toBe(true)
   expect(looks).toHaveBeenCalledTimes(PARTITIONS)

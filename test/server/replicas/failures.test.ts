@@ -42,7 +42,7 @@ import type { Log, LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { deleteTopic } from '../../support/whole-steps.ts'
 
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
@@ -145,7 +145,7 @@ describe('a topic whose directory cannot be created', () => {
 })
 
 it('nothing is written behind the end of a segment that somebody else has cut', async () => {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0 })
   const client = await connected(broker)
   expect(await create(client, 'orders')).toBe(0)
   expect(await produce(client, Buffer.from('a'))).toBe(0)
@@ -179,7 +179,7 @@ it('an older segment that somebody else has cut ends one connection, and then fa
 
 describe('a log whose write failed', () => {
   it('goes offline if its recovery would remove acknowledged records, until a start keeps a backup', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const onOffline = vi.fn()
     const broker = await served({ dir, topics: { orders: {} }, onOffline })
     const client = await connected(broker)
@@ -203,7 +203,7 @@ describe('a log whose write failed', () => {
   })
 
   it('answers KAFKA_STORAGE_ERROR, after which producers retry, and has no leader', async () => {
-    const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+    const broker = await startBroker({ dir: temporaryDir(), port: 0 })
     const client = await connected(broker)
     expect(await create(client, 'orders')).toBe(0)
     expect(await produce(client, Buffer.from('a'))).toBe(0)
@@ -249,7 +249,7 @@ it('a partition whose writes fail is reported once, and once more when they work
 
 describe('a partition directory that is removed under the broker', () => {
   it('refuses the next request', async () => {
-    const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+    const broker = await startBroker({ dir: temporaryDir(), port: 0 })
     const client = await connected(broker)
     expect(await create(client, 'orders')).toBe(0)
     expect(await produce(client, Buffer.from('a'))).toBe(0)
@@ -268,7 +268,7 @@ describe('a partition directory that is removed under the broker', () => {
       .mockImplementation((path) => Object.assign(statfsSync(path), { type: diskType }))
     syncBuiltinESMExports()
     onTestFinished(() => (statfs.mockRestore(), syncBuiltinESMExports()))
-    const broker = await startBroker({ dir: temporaryFolder(), port: 0, topics: { orders: {} } })
+    const broker = await startBroker({ dir: temporaryDir(), port: 0, topics: { orders: {} } })
     onTestFinished(() => broker.close().catch(() => undefined))
     const { replicas } = broker.services
     const partition = replicas.partition('orders', 0)
@@ -307,7 +307,7 @@ describe('a partition directory that is removed under the broker', () => {
 
   it('a busy broker refuses the next batch for a removed segment that has a hard link', async () => {
     const { path, append } = await busy()
-    const link = join(temporaryFolder(), 'snapshot')
+    const link = join(temporaryDir(), 'snapshot')
     linkSync(path, link)
     expect(await append()).toBe(0)
     rmSync(path)
@@ -318,7 +318,7 @@ describe('a partition directory that is removed under the broker', () => {
 
   it('a busy broker notices a moved directory within a second', async () => {
     const { dir, append, pass } = await busy()
-    renameSync(dir, join(temporaryFolder(), 'moved'))
+    renameSync(dir, join(temporaryDir(), 'moved'))
     pass(1000)
     expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
   })
@@ -341,7 +341,7 @@ describe('a partition directory that is removed under the broker', () => {
 
 describe('a log that was closed', () => {
   it('is KAFKA_STORAGE_ERROR in every api', async () => {
-    const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+    const broker = await startBroker({ dir: temporaryDir(), port: 0 })
     const client = await connected(broker)
     expect(await create(client, 'orders')).toBe(0)
     expect(await produce(client, Buffer.from('a'))).toBe(0)

@@ -38,7 +38,7 @@ class Sessions {
     this.cache = new FetchSessionCache({
       slots: 10,
       maxPartitions,
-      maxOwnPartitions: 25_000,
+      maxSessionPartitions: 25_000,
       now: () => this.nowMs,
     })
   }
@@ -100,7 +100,7 @@ it('closing a session returns its partitions', () => {
 it('a session that nobody uses makes room, though the clock is set back', () => {
   useFakeTimers({ toFake: ['Date', 'performance'] })
   atEndOfTest(() => void vi.useRealTimers())
-  const cache = new FetchSessionCache({ slots: 1, maxPartitions: 100, maxOwnPartitions: 100 })
+  const cache = new FetchSessionCache({ slots: 1, maxPartitions: 100, maxSessionPartitions: 100 })
   const full = (): number => {
     const from = { sessionId: 0, sessionEpoch: 0, usesTopicIds: false, forgotten: [] }
     const context = cache.open({ ...from, targets: targets(1) })

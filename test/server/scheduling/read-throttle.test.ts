@@ -8,7 +8,7 @@ function crowd(count: number) {
   const held = new Set<number>()
   const sockets = Array.from({ length: count }, (_, i) => ({
     readAtMs: -Infinity,
-    hold: () => void held.add(i),
+    suspend: () => void held.add(i),
     release: () => expect(held.delete(i)).toBe(true),
   }))
   for (const socket of sockets) rush.add(socket)

@@ -28,7 +28,7 @@ it.each([
 
 it('what a request implies chooses the lane of the next, and fades', () => {
   const [history, { key }] = [new RequestHistory(), APIS.Fetch]
-  history.implies(3200)
+  history.setMinResponseBytes(3200)
   for (const bytes of [3200, 1600, 800, 400, 200]) {
     history.answered(key, 20)
     expect(history.laneOf(key, 50)).toBe(requestLane(key, bytes))
@@ -43,7 +43,9 @@ it('a client that leaves a second after a question has given up, unless a write 
     history.laneOf(apiKey, 10)
     now.mockReturnValue(performance.now() + ms)
     history.laneOf(apiKey, 10)
-    const verdicts = [[], [metadata], [metadata, commit]].map((next) => history.isGivenUp(next))
+    const verdicts = [[], [metadata], [metadata, commit]].map((next) =>
+      history.hasClientGivenUp(next),
+    )
     history.answered(apiKey, 10)
     return verdicts
   }

@@ -17,7 +17,7 @@ import { checkAccess } from '../../../src/server/security/access.ts'
 import { STANDARD_AUTHORIZER } from '../../../src/server/security/authorizer.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
@@ -26,7 +26,7 @@ import { RawClient } from '../../support/server/raw-client.ts'
 
 type Configs = Readonly<Record<string, string>>
 
-const top = temporaryFolder()
+const top = temporaryDir()
 const { cert, key, certFile, keyFile } = makeCertificate(top)
 const TLS = ['--tls-cert', certFile, '--tls-key', keyFile]
 const USERS = ['--sasl-users', saved('ada:ada\n')]
@@ -44,7 +44,7 @@ const ALLOW_LIST = {
 }
 
 function saved(content: string): string {
-  const file = join(temporaryFolder(), 'file')
+  const file = join(temporaryDir(), 'file')
   writeFileSync(file, content, { mode: 0o600 })
   return file
 }
@@ -57,12 +57,12 @@ const fileOf = (configs: Configs): string[] => [
   '--config-file',
   saved(pairsOf({ ...NODE, ...configs }).join('\n')),
 ]
-const newRoot = (): string => join(temporaryFolder(), 'data')
+const newLogDir = (): string => join(temporaryDir(), 'data')
 
 /** The refusal of `serve`, or {@link STARTS}. The port is taken, so a broker that passes every check ends before it listens. */
 async function verdict(
   argv: (port: number) => readonly string[],
-  dir = newRoot(),
+  dir = newLogDir(),
 ): Promise<string> {
   const { stderr, exitStatus } = await runCommand(Serve, [
     dir,
@@ -88,7 +88,7 @@ async function serving(
   let onPort: (port: number) => void = () => undefined
   const listening = new Promise<number>((resolve) => (onPort = resolve))
   const onStdout = (text: string): void => onPort(Number(text.trim().split(':').at(-1)))
-  const running = runCommand(Serve, [newRoot(), ...argv], { onStdout })
+  const running = runCommand(Serve, [newLogDir(), ...argv], { onStdout })
   const port = await Promise.race([listening, running.then(({ stderr }) => expect.fail(stderr))])
   await work(port).finally(() => {
     process.emit('SIGTERM')
@@ -387,7 +387,7 @@ it('any address but loopback needs users or consent', () => {
 })
 
 it('a test cluster refuses such a config before it makes its directory', async () => {
-  const [dir, brokerConfig] = [newRoot(), { 'principal.builder.class': 'com.example.Builder' }]
+  const [dir, brokerConfig] = [newLogDir(), { 'principal.builder.class': 'com.example.Builder' }]
   await expect(startCluster({ dir, brokerConfig })).rejects.toThrow('principal.builder.class')
   expect(existsSync(dir)).toBe(false)
 })
@@ -440,7 +440,7 @@ describe('what the metadata log has', () => {
   ]
 
   async function stored(acls = ACLS, configs: Configs = {}, topic = 'salaries'): Promise<string> {
-    const dir = newRoot()
+    const dir = newLogDir()
     await using broker = await startBroker({ dir, topics: { [topic]: {} } })
     broker.services.metadata.apply([
       ...acls.map((entry) => ({ kind: 'add-acl' as const, entry: { ...entry, id: randomUuid() } })),
@@ -508,19 +508,21 @@ describe('what the metadata log has', () => {
   })
 
   it('a new log directory gets all ACLs, and serve --adopt refuses before it copies', async () => {
-    const [from, root] = [await stored(), newRoot()]
+    const [from, logDir] = [await stored(), newLogDir()]
     expect(
-      await verdict((port) => [...onLoopback(port), ...USERS, '--adopt', root], from),
+      await verdict((port) => [...onLoopback(port), ...USERS, '--adopt', logDir], from),
     ).toContain('4 ACLs')
-    expect(existsSync(root)).toBe(false)
-    expect((await runCommand(Adopt, [from, '--into', root])).stderr).toContain('4 ACLs were copied')
-    expect(aclsIn(root)).toEqual(aclsIn(from))
+    expect(existsSync(logDir)).toBe(false)
+    expect((await runCommand(Adopt, [from, '--into', logDir])).stderr).toContain(
+      '4 ACLs were copied',
+    )
+    expect(aclsIn(logDir)).toEqual(aclsIn(from))
   })
 
   it('another gets only those of the adopted topics, and an existing topic only denials', async () => {
     const [from, other, same] = [await stored(), await stored([], {}, 'sales'), await stored([])]
-    for (const root of [other, same])
-      expect((await runCommand(Adopt, [from, '--into', root])).exitStatus).toBe(0)
+    for (const logDir of [other, same])
+      expect((await runCommand(Adopt, [from, '--into', logDir])).exitStatus).toBe(0)
     const denial = acl(TOPIC, LITERAL, 'salaries', DENY)
     expect(aclsIn(other)).toMatchObject([denial, acl(TOPIC, LITERAL, 'salaries', ALLOW)])
     expect(aclsIn(same)).toMatchObject([denial])
@@ -528,7 +530,7 @@ describe('what the metadata log has', () => {
 
   it('a range of addresses is not adopted for a Kafka that would ignore it', async () => {
     const from = await stored([{ ...acl(TOPIC, LITERAL, 'salaries', DENY), host: '10.0.0.0/8' }])
-    const run = await runCommand(Adopt, [from, '--into', newRoot(), '--release-version', '4.1'])
+    const run = await runCommand(Adopt, [from, '--into', newLogDir(), '--release-version', '4.1'])
     expect(run).toMatchObject({
       exitStatus: 2,
       stderr: expect.stringContaining('10.0.0.0/8') as string,

@@ -5,7 +5,7 @@ import { AccessControlList } from '../../../src/internal-topics/metadata/access-
 import { startBroker } from '../../../src/server/index.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import {
   AUTHORIZER_CONFIG,
   CLIENTS,
@@ -63,7 +63,7 @@ test('the other ranges apply after each ACL is deleted', () => {
 test.each(RANGE_VERSIONS)(
   'at metadata.version %s, CreateAcls accepts the hosts that Kafka 4.4.0 accepts',
   async (releaseVersion) => {
-    const options = { dir: temporaryFolder(), port: 0, brokerConfig: AUTHORIZER_CONFIG }
+    const options = { dir: temporaryDir(), port: 0, brokerConfig: AUTHORIZER_CONFIG }
     const broker = await startBroker({ ...options, releaseVersion })
     atEndOfTest(() => broker.close())
     expect(await createForHosts(broker.address)).toEqual(kafka.created[releaseVersion])

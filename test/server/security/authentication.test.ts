@@ -22,7 +22,7 @@ import {
 import { parseUsers } from '../../../src/server/security/users.ts'
 import { SCRAM_TYPES } from '../../../src/server/security/scram.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
 const AUTHENTICATE = { request: SASL_AUTHENTICATE_REQUEST, response: SASL_AUTHENTICATE_RESPONSE }
@@ -302,7 +302,7 @@ it('a name that fails often has to wait for its turn, and its password is still 
 })
 
 it('a restart changes no salt', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const saltOf = async (user: string): Promise<string> => {
     await using broker = await startBroker({
       dir,

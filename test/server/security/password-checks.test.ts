@@ -22,7 +22,7 @@ class Logins {
   mostAtOnce = 0
   #running = 0
   readonly #authentication = new Authentication({
-    users: new Users([{ name: 'ada', password: 'secret', isOfPlain: true }], {
+    users: new Users([{ name: 'ada', password: 'secret', isPlainOnly: true }], {
       saltSecret: Buffer.alloc(32),
       stored: { of: (name) => (name === 'ada' ? VERIFIER : undefined), samples: () => [] },
       derive: async (_, password) => {

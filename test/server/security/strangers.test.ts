@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { expect, it, vi } from 'vitest'
-import type { Answer, Connection } from '../../../src/server/network/connection.ts'
+import type { RequestOutcome, Connection } from '../../../src/server/network/connection.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestMemoryPool } from '../../../src/server/memory/request-memory-pool.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
@@ -68,7 +68,7 @@ it('the frame of a stranger has a deadline although nobody waits', async () => {
 
 it('a handshake of TLS counts as one connection of its address, however it ends', async () => {
   needLinux()
-  const { cert, key } = makeCertificate(temporaryFolder())
+  const { cert, key } = makeCertificate(temporaryDir())
   const perAddress = new Map<string, number>()
   const listener = await listen({ tls: { cert, key }, maxConnectionsPerAddress: 2, perAddress })
   const count = (): number | undefined => perAddress.get('127.0.0.1')
@@ -126,7 +126,7 @@ it('who has logged in, or need not, has no such limit', async () => {
 })
 
 it('a login is not charged for a broker that is slow or stands still', async () => {
-  let answer: (answer: Answer) => void = () => undefined
+  let answer: (answer: RequestOutcome) => void = () => undefined
   const { client, connection, survives } = await timed({
     handler: () => new Promise((resolve) => (answer = resolve)),
   })

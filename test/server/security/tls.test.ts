@@ -20,10 +20,10 @@ import {
   START_OF_LONG_HELLO,
 } from '../../support/server/hand-made-tls.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 
-const { cert, key } = makeCertificate(temporaryFolder())
+const { cert, key } = makeCertificate(temporaryDir())
 const opened: (() => Promise<void> | void)[] = []
 afterEach(async () => {
   for (const close of opened.splice(0).reverse()) await close()
@@ -177,7 +177,7 @@ it('a crowd that begins TLS at once takes a turn of the event loop for each clie
 })
 
 it('a client cannot have the key of the certificate used twice', async () => {
-  const rsa = makeCertificate(temporaryFolder(), 'rsa')
+  const rsa = makeCertificate(temporaryDir(), 'rsa')
   const { port } = (await start({ cert: rsa.cert, key: rsa.key })).address
   const greet = async (ciphers: string): Promise<void> => {
     const options = { host: '127.0.0.1', ca: rsa.cert, maxVersion: 'TLSv1.2' } as const
@@ -241,8 +241,8 @@ it('a first message may arrive in pieces and in several records', async () => {
 })
 
 it('a certificate without its key is refused before anything is opened', async () => {
-  const dir = `${temporaryFolder()}/new`
-  const other = makeCertificate(temporaryFolder())
+  const dir = `${temporaryDir()}/new`
+  const other = makeCertificate(temporaryDir())
   await expect(startBroker({ dir, tls: { cert, key: other.key } })).rejects.toThrow('key')
   expect(existsSync(dir)).toBe(false)
 })

@@ -6,7 +6,7 @@ import { saltSecret } from '../../../src/server/security/salt-secret.ts'
 import { scramVerifier } from '../../../src/server/security/scram.ts'
 import { Users, type SaslMechanism, type SaslUser } from '../../../src/server/security/users.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 import { needLinux } from '../../support/linux.ts'
 import { SALT_SECRET_NAME } from '../../../src/storage/index.ts'
@@ -83,7 +83,7 @@ it('every name has its own lasting salt, with iterations of users', async () => 
 
 it('a password for PLAIN says nothing of the same user with SCRAM', async () => {
   const verifier = await scramVerifier('SCRAM-SHA-256', 'other', { iterations: ITERATIONS })
-  const users = new Users([{ name: 'ada', password: 'secret', isOfPlain: true }], {
+  const users = new Users([{ name: 'ada', password: 'secret', isPlainOnly: true }], {
     saltSecret: SALT_SECRET,
     stored: { of: () => verifier, samples: () => [] },
   })
@@ -154,18 +154,18 @@ it('remembers failures by short keys, however long the name is', () => {
 
 it('salts outlast a restart, and a root that cannot be written has its own', () => {
   needLinux()
-  const root = temporaryFolder()
-  const secret = saltSecret(root, { readOnly: false })
-  expect(saltSecret(root, { readOnly: false })).toEqual(secret)
-  expect(saltSecret(root, { readOnly: true })).toEqual(secret)
-  const file = join(root, SALT_SECRET_NAME)
+  const logDir = temporaryDir()
+  const secret = saltSecret(logDir, { readOnly: false })
+  expect(saltSecret(logDir, { readOnly: false })).toEqual(secret)
+  expect(saltSecret(logDir, { readOnly: true })).toEqual(secret)
+  const file = join(logDir, SALT_SECRET_NAME)
   expect(statSync(file).mode & 0o777).toBe(0o600)
   truncateSync(file, 5) // by a crash
-  expect(saltSecret(root, { readOnly: true })).not.toEqual(secret)
+  expect(saltSecret(logDir, { readOnly: true })).not.toEqual(secret)
   expect(readFileSync(file)).toHaveLength(5)
-  const next = saltSecret(root, { readOnly: false })
+  const next = saltSecret(logDir, { readOnly: false })
   expect(readFileSync(file)).toEqual(next)
-  expect(saltSecret(join(root, 'missing'), { readOnly: false })).toHaveLength(32)
+  expect(saltSecret(join(logDir, 'missing'), { readOnly: false })).toHaveLength(32)
 })
 
 it('locks nobody out for longer when the clock is set back', () => {

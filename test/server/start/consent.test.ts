@@ -11,10 +11,10 @@ import { batchesIn } from '../../../src/records/batches.ts'
 import { Broker, startBroker, type StartOptions } from '../../../src/server/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { partOfRoot } from '../../support/folders/part-of-root.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { partOfLogDir } from '../../support/folders/part-of-root.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { once, produce, source } from '../../support/mirrored.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
@@ -23,7 +23,7 @@ const FOREVER = { brokerConfig: { 'log.retention.ms': '-1' } }
 const QUICK = { 'log.retention.check.interval.ms': '5', 'log.initial.task.delay.ms': '0' }
 const MARKER = '.kafka_cleanshutdown'
 
-const newRoot = (): string => join(temporaryFolder(), 'new')
+const newLogDir = (): string => join(temporaryDir(), 'new')
 
 async function start(dir: string, options: StartOptions = {}): Promise<readonly string[]> {
   await using broker = await startBroker({ dir, ...options })
@@ -32,27 +32,27 @@ async function start(dir: string, options: StartOptions = {}): Promise<readonly 
 
 /** The error of a start that changes nothing. */
 async function refusal(dir: string, options: StartOptions = {}): Promise<LossNotAcceptedError> {
-  const before = folderState(dir)
+  const before = dirState(dir)
   const error = await start(dir, options).catch((reason: unknown) => reason)
   expect(error).toBeInstanceOf(LossNotAcceptedError)
-  expect(folderState(dir)).toEqual(before)
+  expect(dirState(dir)).toEqual(before)
   return error as LossNotAcceptedError
 }
 
 describe('a directory that Kafka ran last, and whose records are old', () => {
   it.each(['closed', 'killed'])('is refused once if it was %s', async (how) => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     if (how === 'killed') {
-      rmSync(join(root, MARKER))
-      rmSync(join(root, 'replication-offset-checkpoint'))
+      rmSync(join(logDir, MARKER))
+      rmSync(join(logDir, 'replication-offset-checkpoint'))
     }
-    const { message, hint } = await refusal(root)
+    const { message, hint } = await refusal(logDir)
     expect(message).toMatch(/retention would delete up to \d{5} records and empty appendtime-0, /)
     expect(hint).toMatch(/^readOnly: true .* "kafkats adopt .* acceptLoss: true /)
-    await start(root, { readOnly: true })
-    await refusal(root)
-    await start(root, { acceptLoss: true })
-    await start(root)
+    await start(logDir, { readOnly: true })
+    await refusal(logDir)
+    await start(logDir, { acceptLoss: true })
+    await start(logDir)
   })
 
   it('gives status 3', async () => {
@@ -71,20 +71,20 @@ describe('a directory that Kafka ran last, and whose records are old', () => {
   )
 
   it('is still refused after a partition was adopted into it', async () => {
-    const root = copyFixture('broker-4.1.0')
+    const logDir = copyFixture('broker-4.1.0')
     const dir = join(copyFixture('crash'), 'ledger-0')
-    expect((await runCommand(Adopt, [dir, '--into', root])).exitStatus).toBe(0)
-    await refusal(root)
+    expect((await runCommand(Adopt, [dir, '--into', logDir])).exitStatus).toBe(0)
+    await refusal(logDir)
   })
 })
 
 it('a served mirror that follows deletions does not expire', async () => {
   const live = await source({ topics: { orders: {} } })
   produce(live, 'orders', 2)
-  const root = newRoot()
-  await once(live, root, { keepMs: 0 })
+  const logDir = newLogDir()
+  await once(live, logDir, { keepMs: 0 })
   const topics = { own: { config: { 'retention.ms': '1' } } }
-  const broker = await served({ dir: root, topics, brokerConfig: QUICK })
+  const broker = await served({ dir: logDir, topics, brokerConfig: QUICK })
   produce(broker, 'own', 1)
   const startOf = (name: string): bigint | undefined =>
     broker.logs.logs.get(name)?.log.logStartOffset
@@ -93,14 +93,14 @@ it('a served mirror that follows deletions does not expire', async () => {
 })
 
 /** Removes those files of a segment of `orders-none-0` that match. */
-const removing = (base: bigint, suffix: RegExp) => (root: string) => {
-  const dir = join(root, 'orders-none-0')
+const removing = (base: bigint, suffix: RegExp) => (logDir: string) => {
+  const dir = join(logDir, 'orders-none-0')
   for (const name of readdirSync(dir))
     if (name.startsWith(logFileName(base).slice(0, 20)) && suffix.test(name))
       rmSync(join(dir, name))
 }
 
-const LOSSES: readonly (readonly [string, (root: string) => void, string])[] = [
+const LOSSES: readonly (readonly [string, (logDir: string) => void, string])[] = [
   ['the first segment', removing(0n, /log$/), '0 to 449'],
   ['a segment', removing(900n, /log$/), '900 to 1349'],
   ['a segment with its indexes', removing(900n, /(log|index)$/), '900 to 1349'],
@@ -108,26 +108,26 @@ const LOSSES: readonly (readonly [string, (root: string) => void, string])[] = [
   ['all files of the last segment', removing(1800n, /./), '1800 to 1999'],
   [
     'the end',
-    (root) => truncateSync(join(root, 'orders-none-0', logFileName(1800n)), 100),
+    (logDir) => truncateSync(join(logDir, 'orders-none-0', logFileName(1800n)), 100),
     '1800 to 1999',
   ],
   [
     'the partition',
-    (root) => rmSync(join(root, 'orders-none-0'), { recursive: true }),
+    (logDir) => rmSync(join(logDir, 'orders-none-0'), { recursive: true }),
     '0 to 1999',
   ],
   [
     'all segments',
-    (root) => [0n, 450n, 900n, 1350n, 1800n].forEach((base) => removing(base, /./)(root)),
+    (logDir) => [0n, 450n, 900n, 1350n, 1800n].forEach((base) => removing(base, /./)(logDir)),
     '0 to 1999',
   ],
 ]
 
 describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
   const lost = (): string => {
-    const root = partOfRoot('orders-none-0', 'trimmed-0')
-    lose(root)
-    return root
+    const logDir = partOfLogDir('orders-none-0', 'trimmed-0')
+    lose(logDir)
+    return logDir
   }
   const text = `offsets ${offsets} are lost`
 
@@ -145,23 +145,23 @@ describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
   })
 
   it('nothing is adopted from it or into it without consent', async () => {
-    const [dir, root] = [lost(), newRoot()]
-    const before = folderState(dir)
+    const [dir, logDir] = [lost(), newLogDir()]
+    const before = dirState(dir)
     for (const run of [
-      await runCommand(Adopt, [dir, '--into', root]),
-      await runCommand(Serve, [dir, '--adopt', root, '--', 'true']),
+      await runCommand(Adopt, [dir, '--into', logDir]),
+      await runCommand(Serve, [dir, '--adopt', logDir, '--', 'true']),
       await runCommand(Adopt, [join(copyFixture('crash'), 'ledger-0'), '--into', dir]),
     ]) {
       expect(run).toMatchObject({ exitStatus: 3, stderr: expect.stringContaining(text) as string })
     }
-    expect(existsSync(root)).toBe(false)
-    expect(folderState(dir)).toEqual(before)
+    expect(existsSync(logDir)).toBe(false)
+    expect(dirState(dir)).toEqual(before)
     const accepted = await runCommand(Adopt, [
       dir,
       '--topic',
       'orders-none',
       '--into',
-      root,
+      logDir,
       '--accept-loss',
     ])
     // Without its directory there is nothing to adopt of the topic.
@@ -171,7 +171,7 @@ describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
 
 describe('a broker that was killed with unflushed records', () => {
   async function killed(): Promise<{ dir: string; file: string }> {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const broker = await Broker.start({ dir, port: 0, topics: { orders: {} } })
     produce(broker, 'orders', 200)
     await broker.services.logs.checkpointAsync()
@@ -185,13 +185,13 @@ describe('a broker that was killed with unflushed records', () => {
       const { dir, file } = await killed()
       const sizes = Array.from(batchesIn(readFileSync(file)), ({ sizeInBytes }) => sizeInBytes)
       truncateSync(file, sizes.slice(0, 120).reduce((a, b) => a + b) + torn)
-      const copy = newRoot()
+      const copy = newLogDir()
       cpSync(dir, copy, { recursive: true })
       expect((await served({ dir })).logs.logs.get('orders-0')?.log.logEndOffset).toBe(360n)
-      expect((await runCommand(Adopt, [copy, '--into', newRoot()])).exitStatus).toBe(0)
-      expect((await runCommand(Serve, [copy, '--adopt', newRoot(), '--', 'true'])).exitStatus).toBe(
-        0,
-      )
+      expect((await runCommand(Adopt, [copy, '--into', newLogDir()])).exitStatus).toBe(0)
+      expect(
+        (await runCommand(Serve, [copy, '--adopt', newLogDir(), '--', 'true'])).exitStatus,
+      ).toBe(0)
     },
   )
 
@@ -210,7 +210,7 @@ describe('a broker that was killed with unflushed records', () => {
 })
 
 it('a lost end is found among logs that a start opens later', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await Broker.start({ dir, port: 0, topics: { orders: { partitions: 101 } } })
   produce(broker, 'orders', 2, 77)
   await broker.close()
@@ -222,43 +222,39 @@ it('a lost end is found among logs that a start opens later', async () => {
 
 describe('a wrong checksum in a closed log', () => {
   function damaged(): string {
-    const root = partOfRoot('orders-none-0')
-    const file = join(root, 'orders-none-0', logFileName(900n))
+    const logDir = partOfLogDir('orders-none-0')
+    const file = join(logDir, 'orders-none-0', logFileName(900n))
     const bytes = readFileSync(file)
     bytes.writeUInt8(bytes.readUInt8(200) ^ 0xff, 200)
     writeFileSync(file, bytes)
-    return root
+    return logDir
   }
 
   it('is not adopted, and the hint works', async () => {
-    const [from, root] = [damaged(), newRoot()]
-    const existing = temporaryFolder()
+    const [from, logDir] = [damaged(), newLogDir()]
+    const existing = temporaryDir()
     await start(existing, { topics: { other: {} } })
     const dir = join(from, 'orders-none-0')
-    const before = [
-      readdirSync(existing),
-      folderBytes(existing),
-      statSync(join(existing, MARKER)).ino,
-    ]
+    const before = [readdirSync(existing), dirBytes(existing), statSync(join(existing, MARKER)).ino]
     for (const run of [
-      await runCommand(Adopt, [from, '--into', root]),
+      await runCommand(Adopt, [from, '--into', logDir]),
       await runCommand(Adopt, [dir, '--into', existing]),
-      await runCommand(Serve, [from, '--adopt', root, '--', 'true']),
+      await runCommand(Serve, [from, '--adopt', logDir, '--', 'true']),
     ]) {
       expect(run.exitStatus).toBe(3)
       expect(run.stderr).toMatch(
         /0900\.log, and miss up to 1100 records.*\n.*--salvage DIR.*--accept-loss/,
       )
     }
-    expect(existsSync(root)).toBe(false)
+    expect(existsSync(logDir)).toBe(false)
     expect([
       readdirSync(existing),
-      folderBytes(existing),
+      dirBytes(existing),
       statSync(join(existing, MARKER)).ino,
     ]).toEqual(before)
-    const salvaged = newRoot()
+    const salvaged = newLogDir()
     await runCommand(Recover, [dir, '--salvage', salvaged])
-    expect((await runCommand(Adopt, [salvaged, '--into', root])).exitStatus).toBe(0)
+    expect((await runCommand(Adopt, [salvaged, '--into', logDir])).exitStatus).toBe(0)
   })
 
   it.each(['--accept-loss', '--link'])('is adopted with %s', async (flag) => {
@@ -267,7 +263,7 @@ describe('a wrong checksum in a closed log', () => {
       '--topic',
       'orders-none',
       '--into',
-      newRoot(),
+      newLogDir(),
       flag,
     ])
     expect(run.exitStatus).toBe(0)

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { served } from '../../support/server/served.ts'
 import { adopt } from '../../support/whole-steps.ts'
 
@@ -24,7 +24,7 @@ function batchAt(offset: bigint, timestamp: bigint, producerId?: bigint): Buffer
 }
 
 async function closedWith(...batches: readonly Buffer[]): Promise<string> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir, topics: { orders: {} } })
   for (const batch of batches) logOf(broker).appendAsLeader(batch)
   await broker.close()
@@ -45,7 +45,7 @@ it.each([
 
 it('a link in the place of an old segment leaves the partition offline, and as it is', async () => {
   const dir = await closedWith(batchAt(0n, 1000n), batchAt(0n, 1_000_000_000n))
-  const moved = join(temporaryFolder(), 'moved')
+  const moved = join(temporaryDir(), 'moved')
   fs.renameSync(first(dir, 'log'), moved)
   fs.symlinkSync(moved, first(dir, 'log'))
   const names = fs.readdirSync(join(dir, 'orders-0'))
@@ -78,7 +78,7 @@ it.each([
   const dir = await damaged()
   change(dir)
   await expect(served({ dir })).rejects.toThrow('follow damage: 2 of orders-0')
-  const into = temporaryFolder()
+  const into = temporaryDir()
   await (await served({ dir: into })).close()
   expect(() => adopt([join(dir, 'orders-0')], into)).toThrow('valid records')
 })

@@ -6,8 +6,8 @@ import { LossNotAcceptedError } from '../../../src/base/errors.ts'
 import Serve from '../../../src/commands/serve.ts'
 import { Broker, startBroker, startCluster } from '../../../src/server/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { runCommand } from '../../support/run-command.ts'
 
@@ -49,13 +49,13 @@ describe.each([
   ['startCluster', crashedCluster, (options: object) => startCluster({ ...options, brokers: 1 })],
 ] as const)('%s after a crash', (_, crashed, start) => {
   test('removes valid records only with acceptLoss, and says so', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     damage(await crashed(dir))
-    const before = folderState(dir)
+    const before = dirState(dir)
     const refusal = expect(start({ dir })).rejects
     await refusal.toThrow(LossNotAcceptedError)
     await refusal.toThrow('valid records that follow damage: 2 of orders-0')
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
 
     const warnings = processWarnings()
     const accepting = { dir, acceptLoss: true }
@@ -65,7 +65,7 @@ describe.each([
   })
 
   test('removes an incomplete last batch without asking', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const file = await crashed(dir)
     truncateSync(file, statSync(file).size - 5)
     processWarnings()
@@ -78,7 +78,7 @@ test.each([
   [[], crashedBroker],
   [['--brokers', '1'], crashedCluster],
 ] as const)('serve %j restarts after a crash as Kafka does', async (flags, crashed) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   damage(await crashed(dir))
   const run = await runCommand(Serve, [dir, ...flags, '--', process.execPath, '-e', '0'])
   expect(run.stderr).toContain('orders-0 lost offsets 7 to 9')
@@ -86,7 +86,7 @@ test.each([
 })
 
 test('a partition that cannot be opened goes to onOffline, or is a warning', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await (await startBroker({ dir, topics })).close()
   const file = join(dir, 'orders-0', 'partition.metadata')
   writeFileSync(file, 'version: 7\n')

@@ -1,12 +1,12 @@
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { served } from '../../support/server/served.ts'
 
 it('links that are named like partitions are offline, and nothing is written where they lead', async () => {
-  const dir = temporaryFolder()
-  const outside = temporaryFolder()
+  const dir = temporaryDir()
+  const outside = temporaryDir()
   mkdirSync(join(dir, 'orders-0'))
   symlinkSync(outside, join(dir, 'pay-0'))
   symlinkSync('nowhere', join(dir, 'mail-0'))

@@ -7,11 +7,11 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { callJson, errorsOf, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { ServedFolder } from '../../support/server/served-folder.ts'
+import { ServedDir } from '../../support/server/served-folder.ts'
 
 /** More than a start opens before it listens. */
 const COUNT = 150
@@ -42,10 +42,10 @@ beforeAll(async () => {
 }, 60_000)
 afterAll(() => rmSync(closed, { recursive: true }))
 
-function closedRoot(): string {
-  const root = join(temporaryFolder(), 'root')
-  cpSync(closed, root, { recursive: true })
-  return root
+function closedLogDir(): string {
+  const logDir = join(temporaryDir(), 'root')
+  cpSync(closed, logDir, { recursive: true })
+  return logDir
 }
 
 /** The log ends of all partitions, as clients see them. */
@@ -62,7 +62,7 @@ function askForEnds(client: RawClient): Promise<JsonObject> {
 
 describe('a start over many partitions that were closed cleanly', () => {
   it('listens before they are open, and clients get the same answers', async () => {
-    const broker = await served({ dir: closedRoot(), brokerConfig })
+    const broker = await served({ dir: closedLogDir(), brokerConfig })
     expect(broker.recovered).toBe(false)
     expect(broker.logs.logs.size).toBe(COUNT + 1)
     expect(broker.logs.opened.size).toBe(0)
@@ -79,7 +79,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('does not open the logs of a transaction in one step to end it', async () => {
-    await using broker = await startBroker({ dir: closedRoot(), brokerConfig })
+    await using broker = await startBroker({ dir: closedLogDir(), brokerConfig })
     const { replicas, groups, logs } = broker.services
     const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
     const partitions = INDEXES.slice(0, 100).map((partition) => ({ topic: 'many', partition }))
@@ -92,7 +92,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('tells clients of all partitions before they are open', async () => {
-    const broker = await served({ dir: closedRoot(), brokerConfig })
+    const broker = await served({ dir: closedLogDir(), brokerConfig })
     const client = await connected(broker)
     const before = broker.logs.opened.size
     const answer = await callJson(client, 'Metadata', 9, { topics: [{ name: 'many' }] })
@@ -102,7 +102,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('never shows a group without its offsets', async () => {
-    const broker = await served({ dir: closedRoot(), brokerConfig })
+    const broker = await served({ dir: closedLogDir(), brokerConfig })
     const client = await connected(broker)
     for (;;) {
       const topics = [{ name: 'many', partitionIndexes: [7] }]
@@ -114,7 +114,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('reports a damaged partition when it finds it, and serves the others', async () => {
-    const dir = closedRoot()
+    const dir = closedLogDir()
     writeFileSync(join(dir, 'many-7', 'leader-epoch-checkpoint'), 'damaged')
     const offline: string[] = []
     const onOffline = (partition: string): unknown => offline.push(partition)
@@ -127,7 +127,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('can be followed by a stop at once, which leaves the same', async () => {
-    const dir = closedRoot()
+    const dir = closedLogDir()
     await (await startBroker({ dir, brokerConfig })).close()
     expect(existsSync(join(dir, '.kafka_cleanshutdown'))).toBe(true)
     const broker = await served({ dir, brokerConfig })
@@ -137,8 +137,8 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('can be killed at any time', async () => {
-    const dir = closedRoot()
-    const child = await ServedFolder.start(dir)
+    const dir = closedLogDir()
+    const child = await ServedDir.start(dir)
     await child.kill()
     const broker = await served({ dir, brokerConfig })
     expect(broker.recovered).toBe(true)
@@ -148,7 +148,7 @@ describe('a start over many partitions that were closed cleanly', () => {
   })
 
   it('opens a partition that has something to repair at once', async () => {
-    const dir = closedRoot()
+    const dir = closedLogDir()
     rmSync(join(dir, 'many-7', '00000000000000000000.index'))
     const broker = await served({ dir, brokerConfig })
     expect([...broker.logs.opened.keys()]).toEqual(['many-7'])
@@ -161,15 +161,15 @@ describe('a start over many partitions that were not closed', () => {
   const LOG = '00000000000000000000.log'
 
   /** As a kill leaves it, with what is in no checkpoint yet. */
-  function killedRoot(): string {
-    const dir = closedRoot()
+  function killedLogDir(): string {
+    const dir = closedLogDir()
     rmSync(join(dir, MARKER))
     rmSync(join(dir, 'recovery-point-offset-checkpoint'))
     return dir
   }
 
   it('recovers at once only the partitions that lose something', async () => {
-    const dir = killedRoot()
+    const dir = killedLogDir()
     appendFileSync(join(dir, 'many-7', LOG), 'the beginning of a batch')
     const broker = await served({ dir, brokerConfig })
     expect(broker.recovered).toBe(true)
@@ -183,7 +183,7 @@ describe('a start over many partitions that were not closed', () => {
   })
 
   it('recovers a partition at once that would hold up clients', async () => {
-    const dir = killedRoot()
+    const dir = killedLogDir()
     const batches = Array.from({ length: 3000 }, (_, i) => {
       const builder = new BatchBuilder({ baseOffset: BigInt(i + 1) })
       builder.append(1n, { key: null, value: null })
@@ -195,7 +195,7 @@ describe('a start over many partitions that were not closed', () => {
   })
 
   it('is not taken for closed if the stop comes before all are recovered', async () => {
-    const dir = killedRoot()
+    const dir = killedLogDir()
     const broker = await startBroker({ dir, brokerConfig })
     expect(broker.logs.opened.size).toBe(0)
     await broker.close()

@@ -8,11 +8,11 @@ import {
 } from '../../../src/server/config/settings-file.ts'
 import { startSingleNode } from '../../../src/server/start/single-node.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { connectedTo, kafkaOf } from '../../support/kafka/test-cluster.ts'
 
 function settingsOf([first, second]: readonly string[], sasl?: SaslOptions): BrokerSettings {
-  const file = join(temporaryFolder(), 'server.properties')
+  const file = join(temporaryDir(), 'server.properties')
   const lines = [
     ...['process.roles=broker,controller', 'node.id=1', 'controller.listener.names=CONTROLLER'],
     'listeners=A://127.0.0.1:0,CONTROLLER://127.0.0.1:0,B://127.0.0.1:0',
@@ -48,13 +48,15 @@ it.each([
     users.map((user) => (user ? 'SASL_PLAINTEXT' : 'PLAINTEXT')),
   )
   const parts = await startSingleNode({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     sasl,
     moreListeners: clientListeners,
   })
   atEndOfTest(() => Broker.of(parts).close())
-  const ports = [parts, ...(parts.moreEntrances ?? [])].map(({ listener }) => listener.address.port)
+  const ports = [parts, ...(parts.otherListeners ?? [])].map(
+    ({ listener }) => listener.address.port,
+  )
   expect(ports).toHaveLength(2)
   for (const [i, port] of ports.entries()) {
     expect(await advertisedAt(port, users[i])).toBe(port)

@@ -13,13 +13,13 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
-import { ensureRoomFor } from '../../../src/server/start/keep.ts'
-import { FolderChangedError, openPlanned } from '../../../src/server/start/open.ts'
+import { ensureRoomForLossBackups } from '../../../src/server/start/keep.ts'
+import { LogDirChangedError, openPlanned } from '../../../src/server/start/open.ts'
 import { planStart, type StartPlan } from '../../../src/server/start/plan.ts'
 import { diskFileSystem, BeforeLockFileSystem } from '../../../src/storage/index.ts'
 import { startBroker } from '../../../src/server/index.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const MARKER = '.kafka_cleanshutdown'
 const LOG = '00000000000000000000.log'
@@ -34,16 +34,16 @@ beforeAll(async () => {
 afterAll(() => rmSync(closed, { recursive: true }))
 
 /** A log directory as a broker closed it. */
-function closedRoot(): string {
-  const root = join(temporaryFolder(), 'root')
-  cpSync(closed, root, { recursive: true })
-  return root
+function closedLogDir(): string {
+  const logDir = join(temporaryDir(), 'root')
+  cpSync(closed, logDir, { recursive: true })
+  return logDir
 }
 
-function plan(root: string): { readonly plan: StartPlan; readonly disk: BeforeLockFileSystem } {
+function plan(logDir: string): { readonly plan: StartPlan; readonly disk: BeforeLockFileSystem } {
   const disk = new BeforeLockFileSystem(diskFileSystem)
   const config = new BrokerConfig({}, {})
-  const metadataLog = readMetadataLog(disk, root)
+  const metadataLog = readMetadataLog(disk, logDir)
   const options = {
     config,
     metadataLog,
@@ -53,82 +53,82 @@ function plan(root: string): { readonly plan: StartPlan; readonly disk: BeforeLo
     acceptLoss: false,
     disk,
   }
-  return { plan: planStart(root, options), disk }
+  return { plan: planStart(logDir, options), disk }
 }
 
 describe('a start over a root that was closed cleanly', () => {
   it('opens its logs once, and changes nothing before the lock', () => {
-    const root = closedRoot()
-    const before = folderState(root)
-    const { plan: planned, disk } = plan(root)
-    expect(folderState(root)).toEqual(before)
+    const logDir = closedLogDir()
+    const before = dirState(logDir)
+    const { plan: planned, disk } = plan(logDir)
+    expect(dirState(logDir)).toEqual(before)
     const { opened } = planned
     expect(opened?.logs.size).toBe(2)
 
-    const { logs: manager } = openPlanned(root, planned, { logs, disk, backup: true })
+    const { logs: manager } = openPlanned(logDir, planned, { logs, disk, backup: true })
     expect(manager).toBe(opened)
-    expect(existsSync(join(root, MARKER))).toBe(false)
-    expect(() => plan(root)).toThrow(/open for writing|holds/)
+    expect(existsSync(join(logDir, MARKER))).toBe(false)
+    expect(() => plan(logDir)).toThrow(/open for writing|holds/)
     manager.close()
-    expect(existsSync(join(root, MARKER))).toBe(true)
+    expect(existsSync(join(logDir, MARKER))).toBe(true)
   })
 
-  it.each<[string, (root: string) => void]>([
-    ['a missing index', (root) => rmSync(join(root, 'keyed-0', INDEX))],
+  it.each<[string, (logDir: string) => void]>([
+    ['a missing index', (logDir) => rmSync(join(logDir, 'keyed-0', INDEX))],
     [
       'a directory without a topic',
-      (root) => cpSync(join(root, 'keyed-0'), join(root, 'keyed-99'), { recursive: true }),
+      (logDir) => cpSync(join(logDir, 'keyed-0'), join(logDir, 'keyed-99'), { recursive: true }),
     ],
-    ['a missing directory', (root) => rmSync(join(root, 'keyed-1'), { recursive: true })],
-    ['a deleted segment', (root) => writeFileSync(join(root, 'keyed-0', `${LOG}.deleted`), '')],
+    ['a missing directory', (logDir) => rmSync(join(logDir, 'keyed-1'), { recursive: true })],
+    ['a deleted segment', (logDir) => writeFileSync(join(logDir, 'keyed-0', `${LOG}.deleted`), '')],
   ])('plans in memory for %s', (_, harm) => {
-    const root = closedRoot()
-    harm(root)
-    const before = folderState(root)
-    expect(plan(root).plan.opened).toBeUndefined()
-    expect(folderState(root)).toEqual(before)
+    const logDir = closedLogDir()
+    harm(logDir)
+    const before = dirState(logDir)
+    expect(plan(logDir).plan.opened).toBeUndefined()
+    expect(dirState(logDir)).toEqual(before)
   })
 })
 
 describe('a root that another process writes to after the plan', () => {
-  it.each<[string, (root: string) => void]>([
-    ['a log grew', (root) => appendFileSync(join(root, 'keyed-0', LOG), 'more')],
+  it.each<[string, (logDir: string) => void]>([
+    ['a log grew', (logDir) => appendFileSync(join(logDir, 'keyed-0', LOG), 'more')],
     [
       'a file is new',
-      (root) => writeFileSync(join(root, 'keyed-0', '00000000000000009999.log'), ''),
+      (logDir) => writeFileSync(join(logDir, 'keyed-0', '00000000000000009999.log'), ''),
     ],
-    ['a partition is gone', (root) => rmSync(join(root, 'keyed-1'), { recursive: true })],
+    ['a partition is gone', (logDir) => rmSync(join(logDir, 'keyed-1'), { recursive: true })],
     [
       'a link has taken the place of a partition',
-      (root) => {
-        renameSync(join(root, 'keyed-1'), join(root, '../keyed-1'))
-        symlinkSync(join(root, '../keyed-1'), join(root, 'keyed-1'))
+      (logDir) => {
+        renameSync(join(logDir, 'keyed-1'), join(logDir, '../keyed-1'))
+        symlinkSync(join(logDir, '../keyed-1'), join(logDir, 'keyed-1'))
       },
     ],
-    ['the marker is gone', (root) => rmSync(join(root, MARKER))],
+    ['the marker is gone', (logDir) => rmSync(join(logDir, MARKER))],
     [
       'the metadata log grew',
-      (root) => appendFileSync(join(root, '__cluster_metadata-0', LOG), 'x'),
+      (logDir) => appendFileSync(join(logDir, '__cluster_metadata-0', LOG), 'x'),
     ],
   ])('is not opened: %s', (_, write) => {
     for (const isClean of [true, false]) {
-      const root = closedRoot()
+      const logDir = closedLogDir()
       // Without its index a log has to be recovered, so all of it is planned in memory.
-      if (!isClean) rmSync(join(root, 'keyed-0', INDEX))
-      const { plan: planned, disk } = plan(root)
+      if (!isClean) rmSync(join(logDir, 'keyed-0', INDEX))
+      const { plan: planned, disk } = plan(logDir)
       expect(planned.opened !== undefined).toBe(isClean)
-      write(root)
-      const before = contentsOf(root)
-      const open = (): unknown => openPlanned(root, planned, { logs, disk, backup: true })
-      expect(open).toThrow(FolderChangedError)
-      expect(contentsOf(root)).toEqual(before)
+      write(logDir)
+      const before = contentsOf(logDir)
+      const open = (): unknown => openPlanned(logDir, planned, { logs, disk, backup: true })
+      expect(open).toThrow(LogDirChangedError)
+      expect(contentsOf(logDir)).toEqual(before)
     }
   })
 })
 
 /** Without the time of the root itself, in which a lock came and went. */
-function contentsOf(root: string): ReadonlyMap<string, string> {
-  return new Map([...folderState(root)].filter(([name]) => name !== '.'))
+function contentsOf(logDir: string): ReadonlyMap<string, string> {
+  return new Map([...dirState(logDir)].filter(([name]) => name !== '.'))
 }
 
 it('a disk without room for what recovery cuts is refused before anything is written', () => {
@@ -137,10 +137,10 @@ it('a disk without room for what recovery cuts is refused before anything is wri
   const losses = [
     { ...loss, endOffset: undefined, bytes: 2 ** 52, onlyZeros: false, changes: [cut] },
   ]
-  const check = (): void => ensureRoomFor(tmpdir(), losses)
+  const check = (): void => ensureRoomForLossBackups(tmpdir(), losses)
   expect(check).toThrow(/^nothing was changed, because no backup can be made/)
   expect(check).toThrow(
     expect.objectContaining({ hint: expect.stringContaining('--no-backup') as string }),
   )
-  expect(() => ensureRoomFor(tmpdir(), [])).not.toThrow()
+  expect(() => ensureRoomForLossBackups(tmpdir(), [])).not.toThrow()
 })

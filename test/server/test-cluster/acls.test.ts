@@ -2,7 +2,7 @@ import kafkajs, { type AclEntry, type Kafka } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 const {
@@ -44,7 +44,7 @@ test.each([
   ['a broker', startBroker],
   ['a cluster', startCluster],
 ])('%s enforces ACLs, and keeps them across a restart', async (_, start) => {
-  const options = { ...OPTIONS, dir: temporaryFolder() }
+  const options = { ...OPTIONS, dir: temporaryDir() }
   let running = await start(options)
   atEndOfTest(() => running.close())
   const as = (username: string): Kafka =>

@@ -3,8 +3,8 @@ import { connect } from 'node:net'
 import { constants } from 'node:os'
 import { expect, test, vi } from 'vitest'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
-import { ensureFree } from '../../../src/server/network/free-address.ts'
-import { takeBrokerPort } from '../../../src/server/test-cluster/broker-port.ts'
+import { ensureAddressIsFree } from '../../../src/server/network/free-address.ts'
+import { reserveBrokerPort } from '../../../src/server/test-cluster/broker-port.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { freePort } from '../../support/kafka/free-port.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
@@ -32,7 +32,7 @@ test.each([
     await cluster[end](1)
     await expect(once(connect(address), 'connect')).rejects.toMatchObject(REFUSED)
     // A program may stand in for the broker.
-    await expect(ensureFree(address)).resolves.toMatchObject({ port: address.port })
+    await expect(ensureAddressIsFree(address)).resolves.toMatchObject({ port: address.port })
     await cluster.start(1)
     expect(cluster.broker(1).address).toEqual(address)
   }
@@ -54,7 +54,7 @@ test("no other cluster chooses a stopped broker's port until the close", async (
       same.writeUInt16BE(port, 2)
       return bind(fd, same)
     })
-    ;(await takeBrokerPort(FREE)).release()
+    ;(await reserveBrokerPort(FREE)).release()
     return [spy.mock.results[0]?.value, spy.mock.calls.length > 1]
   }
   expect(await choose()).toEqual([-constants.errno.EADDRINUSE, true])

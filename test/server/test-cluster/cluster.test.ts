@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { failNext, startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import {
   clusterOf,
   connectedTo,
@@ -146,7 +146,7 @@ test('a transaction is committed although the leader of its partition is killed'
 
 describe('a directory', () => {
   test('keeps topics, records and leaders for the next cluster', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const first = await clusterOf({ dir, topics: { orders: { partitions: 3 } } })
     await (
       await senderOf(kafkaOf(first))
@@ -163,7 +163,7 @@ describe('a directory', () => {
   })
 
   test('of a single broker is refused', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await (await startBroker({ dir })).close()
     await expect(startCluster({ dir })).rejects.toThrow('is the log directory of one broker')
     expect(existsSync(join(dir, 'controller'))).toBe(false)
@@ -175,7 +175,7 @@ test('a start that fails stops the brokers that have started', async () => {
   atEndOfTest(() => void taken.close())
   await once(taken, 'listening')
   const { port } = taken.address() as { port: number }
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await expect(startCluster({ dir, port, brokers: 2 })).rejects.toMatchObject({
     code: 'EADDRINUSE',
   })

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import Verify from '../../../src/commands/verify.ts'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
 import { batchesOf, logDifference } from '../../support/folders/log-difference.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf } from '../../support/kafka/test-cluster.ts'
 import { EXHAUSTIVE, SEED } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -17,7 +17,7 @@ test('acknowledged records stay at their offsets, and replicas equal, through ra
   const random = randomNumbers(SEED)
   const pick = <Item>(...items: Item[]): Item => items[Math.floor(random() * items.length)] as Item
   const orders = { partitions: PARTITIONS.length, config: { 'min.insync.replicas': '2' } }
-  const cluster = await clusterOf({ dir: temporaryFolder(), topics: { orders } })
+  const cluster = await clusterOf({ dir: temporaryDir(), topics: { orders } })
   const createPartitioner = Partitioners.DefaultPartitioner
   const acknowledged: string[] = []
   let isOver = false

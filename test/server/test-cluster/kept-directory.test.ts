@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { served } from '../../support/server/served.ts'
@@ -9,7 +9,7 @@ import { served } from '../../support/server/served.ts'
 test.each([startBroker, startCluster])(
   '%o warns of what the directory overrides',
   async (start) => {
-    const [dir, warnings] = [temporaryFolder(), processWarnings()]
+    const [dir, warnings] = [temporaryDir(), processWarnings()]
     const startWith = async (n: number): Promise<void> => {
       const config = { 'min.insync.replicas': `${n}`, 'retention.bytes': `${n}` }
       const topics = { orders: { partitions: n, config: { 'retention.ms': `${n}` } } }
@@ -34,7 +34,7 @@ test('a single broker accepts acks=all whatever min.insync.replicas it has store
 })
 
 test("startBroker refuses a cluster's directory and those of its nodes, and changes nothing", async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   await (await startCluster({ dir, brokers: 1, topics: { orders: {} } })).close()
   const before = readdirSync(dir, { recursive: true })
   await expect(served({ dir })).rejects.toThrow('is the directory of a test cluster')

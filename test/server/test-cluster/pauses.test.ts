@@ -6,7 +6,7 @@ import { waitUntil } from '../../../src/server/testing/wait-until.ts'
 import { ClusterControl } from '../../../src/server/controller/cluster-control.ts'
 import { setTimerSource } from '../../../src/base/platform/timers.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 const topics = { orders: { partitions: 3 } }
@@ -93,7 +93,7 @@ test.each([false, true])('only a kept directory is synced (kept: %s)', async (is
     fsync.mockRestore()
     syncBuiltinESMExports()
   })
-  const cluster = await clusterOf({ topics, dir: isKept ? temporaryFolder() : undefined })
+  const cluster = await clusterOf({ topics, dir: isKept ? temporaryDir() : undefined })
   const send = await senderOf(kafkaOf(cluster))
   await send('one')
   await cluster.kill(1)

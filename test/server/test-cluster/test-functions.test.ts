@@ -11,7 +11,7 @@ import {
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { ControlEndpoint } from '../../../src/server/test-cluster/control-endpoint.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 type Served = Broker | TestCluster
@@ -301,7 +301,7 @@ describe.each([
   })
 
   test('never resets what an earlier run has stored', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const first = await start({ dir, topics })
     await first.seed('orders', [{ value: 'gone' }])
     await first.seed('prices', [{ key: 'gone' }])
@@ -358,7 +358,7 @@ test('records that a reset has deleted do not come back after a kill', async () 
 })
 
 test('a read-only broker can be read, but not changed', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await brokerOf({ dir, topics })
   await first.seed('orders', [{ value: 'kept' }])
   await first.close()

@@ -27,38 +27,38 @@ async function withFullDisk(refusals: number) {
       throw storageIoError('write to', 'log', Object.assign(new Error('full'), { code: 'ENOSPC' }))
     })
   }
-  const folders = (): string[] => readdirSync(logs.root).filter((name) => name.startsWith('orders'))
-  return { topics, metadata, logs, folders, topic, steps: topics.deleteInSteps(topic) }
+  const dirs = (): string[] => readdirSync(logs.root).filter((name) => name.startsWith('orders'))
+  return { topics, metadata, logs, folders: dirs, topic, steps: topics.deleteInSteps(topic) }
 }
 
 it.each([1, 5])('a topic is deleted in steps if a full disk refuses it %i times', async (count) => {
-  const { metadata, folders, steps } = await withFullDisk(count)
-  let before = folders()
+  const { metadata, folders: dirs, steps } = await withFullDisk(count)
+  let before = dirs()
   for (const step of steps) {
-    const now = folders()
+    const now = dirs()
     expect(before.filter((name) => !now.includes(name)).length).toBeLessThan(3)
     before = now
     await step
   }
-  expect([folders(), metadata.image.topics.has('orders')]).toEqual([[], false])
+  expect([dirs(), metadata.image.topics.has('orders')]).toEqual([[], false])
 })
 
 it('the deletion fails if the space of all partitions is not enough, and the topic gets logs again', async () => {
-  const { topics, folders, steps } = await withFullDisk(6)
+  const { topics, folders: dirs, steps } = await withFullDisk(6)
   await expect(async () => {
     for (const step of steps) await step
   }).rejects.toThrow('ENOSPC')
-  for (const step of topics.makeLackingLogs()) await step
-  expect(folders()).toHaveLength(PARTITIONS)
+  for (const step of topics.createMissingLogs()) await step
+  expect(dirs()).toHaveLength(PARTITIONS)
 })
 
 it('a topic that gets the name meanwhile keeps its partitions', async () => {
-  const { topics, logs, folders, topic, steps } = await withFullDisk(5)
+  const { topics, logs, folders: dirs, topic, steps } = await withFullDisk(5)
   while (logs.logs.has('orders-1')) await steps.next().value
   deleteTopic(topics, topic)
   topics.create('orders', PARTITIONS, new Map())
   for (const step of steps) await step
-  expect(folders().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)
+  expect(dirs().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)
 })
 
 it('a deleted directory that cannot be removed does not keep a topic from being deleted', async () => {

@@ -14,7 +14,7 @@ it('partitions that were added on a full disk get their logs when it has space a
   })
   const orders = metadata.image.topics.get('orders') ?? expect.fail('no topic')
   await expect(addPartitions(topics, orders, 3)).rejects.toThrow('no space')
-  expect([...topics.makeLackingLogs()]).toEqual([])
+  expect([...topics.createMissingLogs()]).toEqual([])
   expect(replicas.partition('orders', 2)).toBe('NOT_LEADER_OR_FOLLOWER')
   const [partition = expect.fail('no partition')] = orders.partitions
   expect(nodes.partitionRow('orders', 2, partition).leaderId).toBe(-1)

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { METADATA_FOLDER, METADATA_TOPIC } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME, METADATA_TOPIC } from '../../../src/internal-topics/metadata/log.ts'
 import { newTopic } from '../../../src/server/topics/topic-manager.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { deleteTopic } from '../../support/whole-steps.ts'
@@ -20,11 +20,11 @@ it('no topic gets the name of the metadata log, not even for a moment', async ()
 })
 
 it('a root that has such a topic starts, and its deletion leaves the metadata log', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const first = await served({ dir })
   first.services.metadata.apply([newTopic(METADATA_TOPIC, 1)])
   await first.close()
   const { metadata, topics } = (await served({ dir })).services
   deleteTopic(topics, metadata.image.topics.get(METADATA_TOPIC) ?? expect.fail('no topic'))
-  expect([metadata.image.topics.size, existsSync(join(dir, METADATA_FOLDER))]).toEqual([0, true])
+  expect([metadata.image.topics.size, existsSync(join(dir, METADATA_DIR_NAME))]).toEqual([0, true])
 })

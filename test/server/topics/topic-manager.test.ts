@@ -5,7 +5,7 @@ import { newTopic } from '../../../src/server/topics/topic-manager.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -44,13 +44,13 @@ it('makes a partition at a time, and no more once the topic is deleted', async (
 it('makes a topic of a coordinator once, and all who need it wait for its end', async () => {
   const { topics, logs } = (await served({ brokerConfig: FOUR })).services
   const create = vi.spyOn(logs, 'create')
-  const first = topics.internal('__consumer_offsets')
+  const first = topics.ensureInternal('__consumer_offsets')
   await run(first, () => logs.logs.size > 0)
   expect(logs.logs.size).toBe(1)
-  const second = run(topics.internal('__consumer_offsets')).then(() => logs.logs.size)
+  const second = run(topics.ensureInternal('__consumer_offsets')).then(() => logs.logs.size)
   await run(first)
   expect(await second).toBe(4)
-  expect(topics.internal('__consumer_offsets').next().done).toBe(true)
+  expect(topics.ensureInternal('__consumer_offsets').next().done).toBe(true)
   expect(create).toHaveBeenCalledTimes(4)
 })
 
@@ -72,8 +72,8 @@ it('lets the first of several requests at once create, widen or delete a topic',
 
 it('makes a topic of a coordinator for the next who needs it, if that failed', async () => {
   const { topics, metadata, logs } = (await served({ brokerConfig: FOUR })).services
-  const first = topics.internal('__consumer_offsets')
-  const second = topics.internal('__consumer_offsets')
+  const first = topics.ensureInternal('__consumer_offsets')
+  const second = topics.ensureInternal('__consumer_offsets')
   const create = vi.spyOn(logs, 'create').mockImplementationOnce(() => {
     throw new Error('no space')
   })
@@ -96,7 +96,7 @@ it('deletes one partition at a time, and all before a new topic gets the name', 
 })
 
 it('a crash before a new topic has its directories does not make a loss of the records of its deleted namesake', async () => {
-  const [dir, crashed] = [temporaryFolder(), temporaryFolder()]
+  const [dir, crashed] = [temporaryDir(), temporaryDir()]
   const { topics, metadata, logs } = (await served({ dir })).services
   const old = topics.create('orders', 1, new Map())
   const builder = new BatchBuilder()
@@ -120,7 +120,7 @@ it('a crash before a new topic has its directories does not make a loss of the r
 })
 
 it('a stop finishes the deletion of a topic', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir })
   const { topics, logs } = broker.services
   await run(
@@ -149,7 +149,7 @@ it('makes a topic, also in the place of a deleted one, while other threads wait 
 it('takes a topic back that another thread could not bring to the disk', async () => {
   const { topics, metadata, logs } = (await served()).services
   const aside = vi
-    .spyOn(diskFileSystem, 'syncDirectoryAside')
+    .spyOn(diskFileSystem, 'syncDirectoryInBackground')
     .mockRejectedValueOnce(new Error('EIO'))
   atEndOfTest(() => aside.mockRestore())
   const create = async (): Promise<void> => {
@@ -160,7 +160,7 @@ it('takes a topic back that another thread could not bring to the disk', async (
 })
 
 it('a stop finishes a deletion that still waits for the disk', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await served({ dir })
   const { topics, metadata } = broker.services
   const steps = topics.deleteInSteps(topics.create('orders', 120, new Map()))
@@ -176,11 +176,11 @@ it('a stop finishes a deletion that still waits for the disk', async () => {
 })
 
 it('and takes the offsets of that topic away', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const options = { dir, topics: { orders: {} }, brokerConfig: FOUR }
   const broker = await served(options)
   const { topics, metadata, groups } = broker.services
-  await run(topics.internal('__consumer_offsets'))
+  await run(topics.ensureInternal('__consumer_offsets'))
   const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }]
   const commit = { groupId: 'readers', topics: [{ name: 'orders', partitions }] }
   await callJson(await connected(broker), 'OffsetCommit', 8, commit)

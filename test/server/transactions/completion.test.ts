@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { guarded, SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
+import { withGuardedTimers, SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
 import { TransactionCompletion } from '../../../src/server/transactions/completion.ts'
 import type { Transaction } from '../../../src/server/transactions/transaction.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
@@ -11,7 +11,7 @@ it('a timer does not wait for all markers that are tried again', async () => {
   time.mockImplementation(() => now() + 3 * writes)
   useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
-  const clock = guarded(SYSTEM_CLOCK, vi.fn())
+  const clock = withGuardedTimers(SYSTEM_CLOCK, vi.fn())
   const completion = new TransactionCompletion({
     write: () => {
       writes++

@@ -27,10 +27,10 @@ it('a batch that has waited since before the marker is refused, also if another 
   }
   let goOn = (): void => undefined
   const held = new Promise<void>((resolve) => (goOn = resolve))
-  const until = vi.spyOn(BatchWorkers.prototype, 'until')
+  const until = vi.spyOn(BatchWorkers.prototype, 'forClient')
   atEndOfTest(() => until.mockRestore())
   until.mockImplementationOnce(function (this: BatchWorkers, signal) {
-    const thread = this.until(signal)
+    const thread = this.forClient(signal)
     return { ...thread, prepare: (...all) => held.then(() => thread.prepare(...all)) }
   })
   const late = produce()

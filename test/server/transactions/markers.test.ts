@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
-import type { AppendResult } from '../../../src/server/replicas/replica-appender.ts'
+import type { PartitionAppendResult } from '../../../src/server/replicas/replica-appender.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { served } from '../../support/server/served.ts'
@@ -33,7 +33,7 @@ it('a marker does not pass a batch that another thread writes, which readers of 
   const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
   await markers.prepare([{ topic: 'orders', partition: 0 }])
   const writer = log.segments[0]?.file.writer ?? expect.fail('no writer')
-  vi.spyOn(writer, 'takes').mockReturnValueOnce(true)
+  vi.spyOn(writer, 'shouldTake').mockReturnValueOnce(true)
   const builder = new BatchBuilder()
   builder.append(BigInt(Date.now()), { key: null, value: null })
   const appended = log.appendAsLeaderAsync(builder.build() ?? expect.fail('no batch'), {})
@@ -73,8 +73,8 @@ it('while thousands of markers wait for the disk, a transaction adds one at a ti
   const { replicas, groups } = (await served({ topics: { orders: {} } })).services
   const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
   let end = (): void => undefined
-  const flushed = new Promise<AppendResult>(
-    (done) => (end = () => done({ errorCode: 0 } as AppendResult)),
+  const flushed = new Promise<PartitionAppendResult>(
+    (done) => (end = () => done({ errorCode: 0 } as PartitionAppendResult)),
   )
   const append = vi.spyOn(replicas, 'appendAndFlush').mockReturnValue(flushed)
   vi.spyOn(replicas, 'prepareAppend').mockReturnValue(undefined)

@@ -4,7 +4,7 @@ import { OutOfOrderSequenceError } from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import {
   TransactionVerification,
-  type Verdict,
+  type VerificationResult,
 } from '../../../src/server/transactions/verification.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
@@ -17,10 +17,10 @@ it('logs that take long to note a producer go on in later turns', async () => {
   const appends = Array.from({ length: 20 }, () => ({ partition, baseSequence: 0 }))
   const start = vi.spyOn(partition.log, 'startVerification')
   const now = vi.spyOn(performance, 'now').mockImplementation(() => start.mock.calls.length)
-  const wide = verification.verifyPatiently(producer, appends, true)
+  const wide = verification.verifyWithRetries(producer, appends, true)
   now.mockRestore()
   expect(start).toHaveBeenCalledTimes(2)
-  const [error] = await verification.verifyPatiently(producer, appends.slice(1), true)
+  const [error] = await verification.verifyWithRetries(producer, appends.slice(1), true)
   expect(await wide).toEqual(appends.map(() => error))
 })
 
@@ -39,8 +39,11 @@ describe('a verification', () => {
 
   async function asking(supportsEpochBump = false): Promise<{
     log: Log
-    ask: (answer: ErrorName | Promise<ErrorName>, baseSequence?: number) => Promise<Verdict>
-    append: (verdict: Verdict, baseSequence: number) => unknown
+    ask: (
+      answer: ErrorName | Promise<ErrorName>,
+      baseSequence?: number,
+    ) => Promise<VerificationResult>
+    append: (verdict: VerificationResult, baseSequence: number) => unknown
   }> {
     const { replicas, config } = (await served({ topics: { orders: {} } })).services
     const partition = replicas.partition('orders', 0)

@@ -14,7 +14,7 @@ import { verified } from '../../support/verified.ts'
 
 const DIR = '/kafkats-test/data/prices-0'
 const ROOT = dirname(DIR)
-const TARGET = { dir: DIR, shown: DIR }
+const TARGET = { dir: DIR, displayPath: DIR }
 const SIZES = { 'segment.bytes': '400', 'index.interval.bytes': '1', 'segment.index.bytes': '240' }
 const COMPACTED = { ...SIZES, 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' }
 const NOW = 1_767_225_600_000n

@@ -5,7 +5,7 @@ import { DryRunDisk } from '../../../src/sources/dry-run/disk.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 import { partitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { openSource } from '../../../src/sources/mount/open-source.ts'
-import { resultOf } from '../../../src/sources/operation.ts'
+import { walkToEndSync } from '../../../src/sources/operation.ts'
 import { decidedBatches } from '../../../src/sources/outcomes/decided-batches.ts'
 import {
   diskFileSystem,
@@ -17,7 +17,7 @@ import {
   OverlayFileSystem,
 } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const PAYMENTS = 'broker-4.1.0/payments-0'
 const WRITER_FILES = /leader-epoch-checkpoint|partition\.metadata/
@@ -41,13 +41,15 @@ test('a log is whole only with the files of its writer, unless a repair says so'
 })
 
 test('the origin of a renamed file is known through any wrappers', async () => {
-  const file = join(temporaryFolder(), 'saved.bin')
+  const file = join(temporaryDir(), 'saved.bin')
   copyFileSync(join(FIXTURES, PAYMENTS, logFileName(20n)), file)
-  const source = await openSource([file], { runWalk: (walk) => Promise.resolve(resultOf(walk)) })
+  const source = await openSource([file], {
+    runWalk: (walk) => Promise.resolve(walkToEndSync(walk)),
+  })
   onTestFinished(() => void source.close())
   const { partition } = source.logs()[0] ?? expect.fail('no log')
   const log = logPlace({ fs: wrapped(source.fs), dir: partition.dir })
-  expect(log.origin.looseFile?.shown).toBe(file)
+  expect(log.origin.standaloneFile?.displayPath).toBe(file)
   expect(log.completeness()).toBe('uncertain')
   expect([hasMounts(log.fs), hasMounts(wrapped(diskFileSystem))]).toEqual([true, false])
 })

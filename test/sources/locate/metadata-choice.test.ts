@@ -12,7 +12,7 @@ import type { Finding } from '../../../src/sources/finding.ts'
 import type { MetadataSummary } from '../../../src/operations/summary/metadata.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { unpackedFixture } from '../../support/folders/unpacked.ts'
 import {
@@ -132,13 +132,13 @@ describe('the histories of copies', () => {
 })
 
 it('the metadata log needs no topic id, which a newly formatted voter lacks', async () => {
-  const root = join(threeNodes(), 'node-1')
-  remove(`${METADATA}/partition.metadata`)(root)
-  expect((await runCommand(Verify, [root, '--fail-on', 'warning'])).exitStatus).toBe(0)
+  const logDir = join(threeNodes(), 'node-1')
+  remove(`${METADATA}/partition.metadata`)(logDir)
+  expect((await runCommand(Verify, [logDir, '--fail-on', 'warning'])).exitStatus).toBe(0)
 })
 
 it('metadata ranks bare copies of any name, and shows the voters', async () => {
-  const [disks, top] = [threeNodes(), temporaryFolder()]
+  const [disks, top] = [threeNodes(), temporaryDir()]
   mkdirSync(join(top, 'a'))
   cpSync(join(disks, 'node-3', METADATA), join(top, 'a', METADATA), { recursive: true })
   cpSync(join(disks, 'node-1', METADATA), join(top, 'b'), { recursive: true })

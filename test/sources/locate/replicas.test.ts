@@ -9,16 +9,16 @@ import {
 } from 'node:fs'
 import { join, relative } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../../src/internal-topics/metadata/log.ts'
 import { Source, type SourceOptions } from '../../../src/sources/locate/source.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../../src/records/layout.ts'
 import { diskFileSystem, logFileName, topicIdIn } from '../../../src/storage/index.ts'
 import { setMeta } from '../../support/folders/replicas.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { rootWith } from '../../support/readers.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
+import { logDirWith } from '../../support/readers.ts'
 
-const model = rootWith(temporaryFolder(), ['keyed-0'])
+const model = logDirWith(temporaryDir(), ['keyed-0'])
 const TOPIC_ID = topicIdIn(diskFileSystem, join(model, 'keyed-0'))
 const OTHER_ID = 'ckmGzLGRTFqDZNZ2RXHV2A'
 const modelLog = readFileSync(join(model, 'keyed-0', logFileName(0n)))
@@ -29,7 +29,7 @@ const STEP = (first?.lastOffset ?? 0n) + 1n
 let top: string
 let notes: string
 beforeEach(() => {
-  top = temporaryFolder()
+  top = temporaryDir()
 })
 
 interface Made {
@@ -45,13 +45,13 @@ interface Made {
   readonly harm?: (batch: Buffer) => Buffer | number
 }
 
-function broker(id: number, made: Made, root = join(top, `b${id}`)): string {
+function broker(id: number, made: Made, logDir = join(top, `b${id}`)): string {
   const { epochs, expired = 0, led, topicId = TOPIC_ID, name = 'keyed-0', harm } = made
-  const dir = join(root, name)
+  const dir = join(logDir, name)
   const offsetOf = (i: number): bigint => BigInt(i) * STEP
   mkdirSync(dir, { recursive: true })
-  cpSync(join(model, 'meta.properties'), join(root, 'meta.properties'))
-  setMeta(root, { 'node.id': id, 'directory.id': null })
+  cpSync(join(model, 'meta.properties'), join(logDir, 'meta.properties'))
+  setMeta(logDir, { 'node.id': id, 'directory.id': null })
   const batches = epochs.map((epoch, i) => {
     const batch = Buffer.from(BATCH)
     batch.writeBigInt64BE(offsetOf(i))
@@ -65,17 +65,17 @@ function broker(id: number, made: Made, root = join(top, `b${id}`)): string {
   )
   writeFileSync(join(dir, 'leader-epoch-checkpoint'), `0\n${starts.length}\n${starts.join('')}`)
   writeFileSync(
-    join(root, 'recovery-point-offset-checkpoint'),
+    join(logDir, 'recovery-point-offset-checkpoint'),
     `0\n1\nkeyed 0 ${offsetOf(epochs.length)}\n`,
   )
   if (topicId !== null)
     writeFileSync(join(dir, 'partition.metadata'), `version: 0\ntopic_id: ${topicId}`)
-  return root
+  return logDir
 }
 
-function addMetadata(root: string): string {
-  cpSync(join(model, METADATA_FOLDER), join(root, METADATA_FOLDER), { recursive: true })
-  return join(root, METADATA_FOLDER, logFileName(0n))
+function addMetadata(logDir: string): string {
+  cpSync(join(model, METADATA_DIR_NAME), join(logDir, METADATA_DIR_NAME), { recursive: true })
+  return join(logDir, METADATA_DIR_NAME, logFileName(0n))
 }
 
 function sourceOf(paths = [top], options: SourceOptions = {}): Source {
@@ -123,10 +123,10 @@ describe('the better replica is chosen over', () => {
 })
 
 it('chooses the same among equals in any order, and all on request', () => {
-  const roots = [3, 1, 2].map((id) => broker(id, { epochs: [0] }))
-  expect(taken(roots)).toEqual(['b1/keyed-0'])
-  expect(taken(roots, { allReplicas: true })).toHaveLength(3)
-  expect(taken(roots.map((root) => join(root, 'keyed-0')))).toHaveLength(3)
+  const logDirs = [3, 1, 2].map((id) => broker(id, { epochs: [0] }))
+  expect(taken(logDirs)).toEqual(['b1/keyed-0'])
+  expect(taken(logDirs, { allReplicas: true })).toHaveLength(3)
+  expect(taken(logDirs.map((logDir) => join(logDir, 'keyed-0')))).toHaveLength(3)
   expect(notes).toBe('')
 })
 
@@ -138,8 +138,8 @@ it('keeps the order of the paths for partitions with one replica', () => {
 
 it.each([true, false])('leaves out an earlier topic of the name (metadata: %s)', (hasMetadata) => {
   for (const name of ['keyed-0', 'keyed-1']) broker(1, { epochs: [7, 7], topicId: OTHER_ID, name })
-  const root = broker(2, { epochs: [] })
-  if (hasMetadata) addMetadata(root)
+  const logDir = broker(2, { epochs: [] })
+  if (hasMetadata) addMetadata(logDir)
   else broker(3, { epochs: [] })
   expect(taken()).toEqual(['b2/keyed-0'])
   expect(notes).toMatch(/another id, is left out: .*keyed-0 and .*keyed-1/)
@@ -177,7 +177,7 @@ it('finds the disks of brokers in their volumes, and behind links', () => {
   const best = ['kafka-2/data-0/kafka-log2/keyed-0', 'kafka-1/data-1/kafka-log1/keyed-1']
   expect(taken()).toEqual(best)
   expect(taken([join(top, 'kafka-1'), join(top, 'kafka-2')])).toEqual(best)
-  symlinkSync(broker(3, { epochs: [1] }, temporaryFolder()), join(top, 'link'))
+  symlinkSync(broker(3, { epochs: [1] }, temporaryDir()), join(top, 'link'))
   expect(sourceOf().replicas()[0]?.best?.brokerId).toBe(3)
 })
 
@@ -189,26 +189,26 @@ it('knows a broker without meta.properties by its topic ids', () => {
 
 it('knows brokers from before cluster ids and topic ids by their batches', () => {
   for (const id of [1, 2]) {
-    const root = broker(id, { epochs: [0, id], topicId: null })
-    writeFileSync(join(root, 'meta.properties'), `version=0\nbroker.id=${id}\n`)
+    const logDir = broker(id, { epochs: [0, id], topicId: null })
+    writeFileSync(join(logDir, 'meta.properties'), `version=0\nbroker.id=${id}\n`)
   }
   expect(taken()).toEqual(['b2/keyed-0'])
 })
 
 describe('does not merge', () => {
   it('two clusters', () => {
-    const roots = [1, 2, 3, 4].map((id) => broker(id, { epochs: [id] }))
-    for (const root of roots.slice(2)) setMeta(root, { 'cluster.id': OTHER_ID })
-    expect(taken(roots)).toEqual(['b2/keyed-0', 'b4/keyed-0'])
+    const logDirs = [1, 2, 3, 4].map((id) => broker(id, { epochs: [id] }))
+    for (const logDir of logDirs.slice(2)) setMeta(logDir, { 'cluster.id': OTHER_ID })
+    expect(taken(logDirs)).toEqual(['b2/keyed-0', 'b4/keyed-0'])
     expect(notes).toContain('each copy of keyed-0')
-    expect(() => sourceOf(roots).node()).toThrow(/b1 and .*b3 are not/)
+    expect(() => sourceOf(logDirs).node()).toThrow(/b1 and .*b3 are not/)
     expect(() => taken()).toThrow('neither a partition nor a log directory')
   })
 
   it('two clusters with the same id', () => {
-    const roots = [broker(1, { epochs: [0] }), broker(2, { epochs: [0], topicId: OTHER_ID })]
-    for (const [i, root] of roots.entries()) {
-      addMetadata(root)
+    const logDirs = [broker(1, { epochs: [0] }), broker(2, { epochs: [0], topicId: OTHER_ID })]
+    for (const [i, logDir] of logDirs.entries()) {
+      addMetadata(logDir)
       const state = {
         leaderId: i + 1,
         leaderEpoch: 1,
@@ -217,11 +217,11 @@ describe('does not merge', () => {
         clusterId: '',
       }
       writeFileSync(
-        join(root, METADATA_FOLDER, 'quorum-state'),
+        join(logDir, METADATA_DIR_NAME, 'quorum-state'),
         JSON.stringify({ ...state, currentVoters: [{ voterId: i + 1 }], data_version: 0 }),
       )
     }
-    expect(taken(roots)).toHaveLength(2)
+    expect(taken(logDirs)).toHaveLength(2)
   })
 
   it('two copies of one node', () => {

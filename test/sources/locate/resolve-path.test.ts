@@ -3,20 +3,20 @@ import { join, resolve } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { NotAPartitionError } from '../../../src/base/errors.ts'
 import { destinationOf } from '../../../src/sources/locate/destination.ts'
-import { dumpTargetsIn, needDumpTarget } from '../../../src/sources/locate/file-target.ts'
+import { dumpTargetsIn, requireDumpTarget } from '../../../src/sources/locate/file-target.ts'
 import {
   type FilePath,
   resolvePath,
-  rootStateOf,
+  logDirStateOf,
 } from '../../../src/sources/locate/resolve-path.ts'
 import { findSegments } from '../../../src/sources/locate/segment-files.ts'
-import { sourcesOf } from '../../../src/sources/read/record-source.ts'
+import { partitionSourcesOf } from '../../../src/sources/read/record-source.ts'
 import { repairTarget, repairTargets } from '../../../src/operations/repair/target.ts'
 import { bytesToVerify } from '../../../src/operations/verify/plan.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -26,15 +26,15 @@ test('a partition, and the log directory that it is in', () => {
   expect(found).toMatchObject({
     kind: 'partition',
     dir: join(ROOT, 'trimmed-0'),
-    shown: join(ROOT, 'trimmed-0/'),
+    displayPath: join(ROOT, 'trimmed-0/'),
     name: 'trimmed-0',
     topic: 'trimmed',
     partition: 0,
-    root: ROOT,
+    logDir: ROOT,
     hasLog: true,
   })
-  expect(found.kind === 'partition' && rootStateOf(found)).toEqual({
-    root: ROOT,
+  expect(found.kind === 'partition' && logDirStateOf(found)).toEqual({
+    logDir: ROOT,
     recoveryPoint: 400n,
     logStartOffset: 137n,
     highWatermark: 400n,
@@ -45,7 +45,7 @@ test('a partition, and the log directory that it is in', () => {
 test('a partition outside of a log directory', () => {
   expect(resolvePath(join(FIXTURES, 'crash/ledger-0'), diskFileSystem)).toMatchObject({
     kind: 'partition',
-    root: undefined,
+    logDir: undefined,
   })
 })
 
@@ -65,31 +65,31 @@ test('a log directory, and any directory of partitions', () => {
     'keyed-3',
   )
   expect(resolvePath(join(FIXTURES, 'legacy'), diskFileSystem)).toMatchObject({ kind: 'data-root' })
-  const empty = temporaryFolder()
+  const empty = temporaryDir()
   writeFileSync(join(empty, 'meta.properties'), '')
   expect(resolvePath(empty, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
 test('a link to a partition outside of a log directory has its own name', () => {
-  const link = join(temporaryFolder(), 'link-0')
+  const link = join(temporaryDir(), 'link-0')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), link)
   expect(resolvePath(link, diskFileSystem)).toMatchObject({
     kind: 'partition',
     topic: 'link',
     dir: link,
   })
-  const unnamed = join(temporaryFolder(), 'current')
+  const unnamed = join(temporaryDir(), 'current')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), unnamed)
   expect(resolvePath(unnamed, diskFileSystem)).toMatchObject({ kind: 'partition', topic: 'ledger' })
 })
 
 test('a link from elsewhere to a partition of a log directory is that partition', () => {
-  const link = join(temporaryFolder(), 'link-0')
+  const link = join(temporaryDir(), 'link-0')
   symlinkSync(join(ROOT, 'trimmed-0'), link)
   const partition = {
     kind: 'partition',
     name: 'trimmed-0',
-    root: ROOT,
+    logDir: ROOT,
     dir: join(ROOT, 'trimmed-0'),
   }
   expect(resolvePath(link, diskFileSystem)).toMatchObject(partition)
@@ -97,24 +97,24 @@ test('a link from elsewhere to a partition of a log directory is that partition'
 })
 
 test('a link in a log directory is the partition of that name; a write out of the root is asked for', () => {
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'meta.properties'), '')
-  const link = join(root, 'orders-3')
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'meta.properties'), '')
+  const link = join(logDir, 'orders-3')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), link)
-  expect(resolvePath(link, diskFileSystem)).toMatchObject({ name: 'orders-3', dir: link, root })
-  expect(resolvePath(root, diskFileSystem)).toMatchObject({
+  expect(resolvePath(link, diskFileSystem)).toMatchObject({ name: 'orders-3', dir: link, logDir })
+  expect(resolvePath(logDir, diskFileSystem)).toMatchObject({
     partitions: [{ name: 'orders-3', hasLog: true }],
   })
   expect(() => destinationOf(link, { followLinks: false })).toThrow('a symbolic link out of')
   expect(destinationOf(link, { followLinks: true })).toBe(link)
-  const within = join(root, 'orders-4')
-  mkdirSync(join(root, 'orders-5'))
-  symlinkSync(join(root, 'orders-5'), within)
+  const within = join(logDir, 'orders-4')
+  mkdirSync(join(logDir, 'orders-5'))
+  symlinkSync(join(logDir, 'orders-5'), within)
   expect(destinationOf(within, { followLinks: false })).toBe(within)
 })
 
 test('a link to a file is that file', () => {
-  const link = join(temporaryFolder(), 'copy.log')
+  const link = join(temporaryDir(), 'copy.log')
   const path = join(ROOT, 'keyed-1/00000000000000000000.log')
   symlinkSync(path, link)
   expect(resolvePath(link, diskFileSystem)).toMatchObject({
@@ -125,13 +125,13 @@ test('a link to a file is that file', () => {
 })
 
 test('a directory without a log is a partition by its files or by its place, and a root by its own files', () => {
-  const folder = temporaryFolder()
-  const empty = join(folder, 'empty-0')
+  const dir = temporaryDir()
+  const empty = join(dir, 'empty-0')
   mkdirSync(empty)
   expect(() => resolvePath(empty, diskFileSystem)).toThrow(
     'neither a partition nor a log directory',
   )
-  const lost = join(folder, 'lost-0')
+  const lost = join(dir, 'lost-0')
   mkdirSync(join(lost, 'kafkats-cut-20260101'), { recursive: true })
   writeFileSync(join(lost, '00000000000000000000.index'), '')
   writeFileSync(join(lost, 'kafkats-cut-20260101', '00000000000000000000.log'), '')
@@ -140,10 +140,10 @@ test('a directory without a log is a partition by its files or by its place, and
     name: 'lost-0',
     hasLog: false,
   })
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n0\n')
-  writeFileSync(join(root, 'partition.metadata'), '')
-  const other = temporaryFolder()
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'cleaner-offset-checkpoint'), '0\n0\n')
+  writeFileSync(join(logDir, 'partition.metadata'), '')
+  const other = temporaryDir()
   writeFileSync(join(other, 'cleaner-offset-checkpoint'), '0\n0\n')
   mkdirSync(join(other, 'empty-0'))
   expect(resolvePath(join(other, 'empty-0'), diskFileSystem)).toMatchObject({
@@ -151,22 +151,22 @@ test('a directory without a log is a partition by its files or by its place, and
     hasLog: false,
   })
   expect(() => sourceAt([join(other, 'empty-0')]).partitions()).toThrow('empty-0 holds no segment')
-  expect(resolvePath(root, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
+  expect(resolvePath(logDir, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
 test('a segment may be named by its base offset', () => {
-  const folder = join(FIXTURES, 'broker-4.1.0/orders-none-0')
+  const dir = join(FIXTURES, 'broker-4.1.0/orders-none-0')
   const name = '00000000000000000450.log'
-  expect(resolvePath(join(folder, '450'), diskFileSystem)).toMatchObject({ kind: 'file', name })
-  expect(sourcesOf(sourceAt([join(folder, '450')]))).toHaveLength(1)
-  expect(() => resolvePath(join(folder, '451'), diskFileSystem)).toThrow(
+  expect(resolvePath(join(dir, '450'), diskFileSystem)).toMatchObject({ kind: 'file', name })
+  expect(partitionSourcesOf(sourceAt([join(dir, '450')]))).toHaveLength(1)
+  expect(() => resolvePath(join(dir, '451'), diskFileSystem)).toThrow(
     '451: no such file or directory',
   )
 })
 
 test('blanks in names are not separators', () => {
-  const folder = join(temporaryFolder(), 'my data')
-  const partition = join(folder, 'my orders-0')
+  const dir = join(temporaryDir(), 'my data')
+  const partition = join(dir, 'my orders-0')
   mkdirSync(partition, { recursive: true })
   writeFileSync(join(partition, '00000000000000000000.log'), '')
   writeFileSync(join(partition, '00000000000000000000 (copy).log'), '')
@@ -174,7 +174,7 @@ test('blanks in names are not separators', () => {
     kind: 'partition',
     topic: 'my orders',
   })
-  expect(resolvePath(folder, diskFileSystem)).toMatchObject({
+  expect(resolvePath(dir, diskFileSystem)).toMatchObject({
     partitions: [{ name: 'my orders-0' }],
   })
   expect(findSegments(diskFileSystem, partition)).toHaveLength(1)
@@ -183,14 +183,16 @@ test('blanks in names are not separators', () => {
     ['00000000000000000000.log', 'log'],
   ])
   const copy = join(partition, '00000000000000000000 (copy).log')
-  expect(() => sourcesOf(sourceAt([copy]))).toThrow('its name does not begin with a base offset')
+  expect(() => partitionSourcesOf(sourceAt([copy]))).toThrow(
+    'its name does not begin with a base offset',
+  )
 })
 
 describe('what is none of them', () => {
-  const folder = temporaryFolder()
-  writeFileSync(join(folder, 'notes.txt'), '')
-  mkdirSync(join(folder, 'empty-0'))
-  symlinkSync(join(folder, 'nowhere'), join(folder, 'broken-0'))
+  const dir = temporaryDir()
+  writeFileSync(join(dir, 'notes.txt'), '')
+  mkdirSync(join(dir, 'empty-0'))
+  symlinkSync(join(dir, 'nowhere'), join(dir, 'broken-0'))
 
   it.each([
     ['gone', 'gone: no such file or directory'],
@@ -199,11 +201,11 @@ describe('what is none of them', () => {
     ['/dev/null', '/dev/null: neither a directory nor a regular file'],
   ])('%s has the same error from every resolver', (name, message) => {
     if (name === '/dev/null') needLinux()
-    const path = resolve(folder, name)
+    const path = resolve(dir, name)
     for (const ask of [
       () => resolvePath(path, diskFileSystem),
       () => sourceAt([path]).partitions(),
-      () => sourcesOf(sourceAt([path])),
+      () => partitionSourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
       () => repairTargets(sourceAt([path])),
       () => repairTarget(path),
@@ -215,12 +217,12 @@ describe('what is none of them', () => {
   })
 
   it('a file that no log consists of', () => {
-    const path = join(folder, 'notes.txt')
+    const path = join(dir, 'notes.txt')
     for (const ask of [
       () => sourceAt([path]).partitions(),
-      () => sourcesOf(sourceAt([path])),
+      () => partitionSourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
-      () => needDumpTarget(resolvePath(path, diskFileSystem) as FilePath),
+      () => requireDumpTarget(resolvePath(path, diskFileSystem) as FilePath),
     ]) {
       expect(ask).toThrow(NotAPartitionError)
       expect(ask).toThrow(/notes\.txt is not a (file|segment)/)

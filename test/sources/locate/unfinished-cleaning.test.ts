@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import { diskFileSystem, Log } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 interface Case {
   /** The four keys of each closed segment. The cleaner's checkpoint lies at the second. */
@@ -51,8 +51,8 @@ it.each<[string, string, Case]>([
   ['is not compacted any more', 'lost', { policy: 'delete' }],
 ])('the offsets of an empty segment that %s are %s', (_, fate, each) => {
   const { keys = 'wxyz abab abab abab', emptied = filesOf(4), removed = [], restartAt } = each
-  const root = temporaryFolder()
-  const dir = join(root, 'prices-0')
+  const logDir = temporaryDir()
+  const dir = join(logDir, 'prices-0')
   const log = Log.open(dir, { config: { 'index.interval.bytes': '1' }, now: () => 1n })
   for (const word of keys.split(' ')) {
     for (const key of word) {
@@ -67,8 +67,8 @@ it.each<[string, string, Case]>([
     .find(({ baseOffset }) => Number(baseOffset) === each.abortIn)
     ?.txnIndex.append({ producerId: 7n, firstOffset: 4n, lastOffset: 11n, lastStableOffset: 12n })
   log.close()
-  writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
-  writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n1\nprices 0 4\n')
+  writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
+  writeFileSync(join(logDir, 'cleaner-offset-checkpoint'), '0\n1\nprices 0 4\n')
   const pathOf = (name: string) =>
     join(
       dir,

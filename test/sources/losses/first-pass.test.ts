@@ -11,11 +11,11 @@ import {
   ForwardingFileSystem,
   Log,
 } from '../../../src/storage/index.ts'
-import { partOfRoot } from '../../support/folders/part-of-root.ts'
+import { partOfLogDir } from '../../support/folders/part-of-root.ts'
 import { cellOf } from '../../support/segment-losses.ts'
 
 const NOW = 1_800_000_000_000n
-const partition = (): string => join(partOfRoot('orders-none-0'), 'orders-none-0')
+const partition = (): string => join(partOfLogDir('orders-none-0'), 'orders-none-0')
 const fatesOf = (dir: string, config = {}, fs = diskFileSystem): string[] =>
   new MissingOffsets({ fs, dir }, { config }).within().map(({ fate }) => fate)
 
@@ -74,7 +74,7 @@ describe.each(['40000', '110000', '1000000'])('with segments of %s bytes', (segm
     const fates: string[] = []
     const fs = new Watched(() => fates.push(...fatesOf(dir)))
     const options = { fs, config, now: NOW, dryRun: false, backup, brokerIsStopped: true }
-    expect(compactPartition({ dir, shown: dir }, options).cleaned).not.toBeNull()
+    expect(compactPartition({ dir, displayPath: dir }, options).cleaned).not.toBeNull()
     expect(fates).not.toContain('lost')
     expect(readdirSync(dir).filter((name) => name.endsWith('.deleted'))).toEqual([])
   })

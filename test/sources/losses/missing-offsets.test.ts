@@ -17,12 +17,12 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
-  lockDataRoot,
+  lockLogDir,
   Log,
   logFileName,
 } from '../../../src/storage/index.ts'
 import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -51,7 +51,7 @@ describe('the verdict', () => {
         .filter((name) => /-\d+$/.test(name))
         .map((name) => join(disks, node, name)),
     )
-    for (const dir of [...PARTITIONS.map(({ folder }) => folder), ...replicas])
+    for (const dir of [...PARTITIONS.map(({ folder: dir }) => dir), ...replicas])
       expect([...verdictsOn(dir), ...verdictsOn(copyFixture(dir))], dir).toEqual([])
   })
 
@@ -85,7 +85,7 @@ describe('the verdict', () => {
 
   it('excuses leader epochs that lag behind a deletion only while a broker runs', () => {
     const dir = without(inBroker(), 0n)
-    const lock = lockDataRoot(diskFileSystem, dirname(dir), {}, 'broker')
+    const lock = lockLogDir(diskFileSystem, dirname(dir), {}, 'broker')
     const running = verdictsOn(dir)
     lock.release()
     expect([running, verdictsOn(dir)]).toEqual([[], ['lost 0-450']])
@@ -144,9 +144,9 @@ describe('the verdict', () => {
   })
 
   it('knows the mark of an adoption after its time, its snapshots or both have changed', async () => {
-    const root = temporaryFolder()
-    await succeeds(Adopt, without(alone(), 900n), '--into', root)
-    const [dir, copy] = [join(root, 'orders-none-0'), join(copyFixture(root), 'orders-none-0')]
+    const logDir = temporaryDir()
+    await succeeds(Adopt, without(alone(), 900n), '--into', logDir)
+    const [dir, copy] = [join(logDir, 'orders-none-0'), join(copyFixture(logDir), 'orders-none-0')]
     utimesSync(join(copy, logFileName(900n)), 1e9, 1e9)
     await succeeds(Recover, dir, '--recovery-point=0')
     for (const each of [dir, copy]) expect(verdictsOn(each)).toEqual(['unknown 900-1350'])
@@ -167,9 +167,9 @@ describe('the verdict', () => {
 
   it('finds no loss in an adopted copy, whose gap was unproven or was accepted', async () => {
     for (const args of [[without(alone(), 900n)], [without(inBroker(), 900n), '--accept-loss']]) {
-      const root = temporaryFolder()
-      await succeeds(Adopt, ...args, '--into', root)
-      expect(verdictsOn(join(root, 'orders-none-0'))).toEqual(['unknown 900-1350'])
+      const logDir = temporaryDir()
+      await succeeds(Adopt, ...args, '--into', logDir)
+      expect(verdictsOn(join(logDir, 'orders-none-0'))).toEqual(['unknown 900-1350'])
     }
   })
 
@@ -251,7 +251,7 @@ describe('a reader', () => {
   })
 
   it('finishes an export', async () => {
-    const file = join(temporaryFolder(), 'out.ndjson')
+    const file = join(temporaryDir(), 'out.ndjson')
     expect((await runCommand(Export, [dir, '-o', file])).exitStatus).toBe(3)
     expect(readFileSync(file, 'utf8').match(/\n/g)).toHaveLength(900)
   })
@@ -314,12 +314,12 @@ describe('a repair', () => {
   it('leaves a backup that adopt takes only as a copy, which has the cut segment', async () => {
     const dir = alone()
     await succeeds(Truncate, dir, '--to-offset=700')
-    const [copy, root] = [join(temporaryFolder(), 'removed-0'), temporaryFolder()]
-    const { exitStatus, stderr } = await runCommand(Adopt, [backupIn(dir), '--into', root])
+    const [copy, logDir] = [join(temporaryDir(), 'removed-0'), temporaryDir()]
+    const { exitStatus, stderr } = await runCommand(Adopt, [backupIn(dir), '--into', logDir])
     expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('"kafkats copy ')])
     await succeeds(Copy, backupIn(dir), copy)
-    await succeeds(Adopt, copy, '--into', root)
-    expect(await succeeds(Read, root, '--count')).toBe('1300\n')
+    await succeeds(Adopt, copy, '--into', logDir)
+    expect(await succeeds(Read, logDir, '--count')).toBe('1300\n')
   })
 
   it('leaves a backup in which the aborted records of the cut segment stay hidden', async () => {
@@ -334,12 +334,12 @@ describe('a repair', () => {
   })
 
   it('of a log directory fails for a lost partition directory', async () => {
-    const root = join(threeNodes(), 'node-1')
-    rmSync(join(root, 'orders-0'), { recursive: true })
-    const plan = await runCommand(Recover, [root, '--topic=orders', '--dry-run'])
-    const done = await runCommand(Recover, [root, '--topic=orders'])
-    const other = await runCommand(Recover, [root, '--topic=quiet', '--dry-run'])
-    const error = await recover(root, { topic: 'orders' }).then(() => '', String)
+    const logDir = join(threeNodes(), 'node-1')
+    rmSync(join(logDir, 'orders-0'), { recursive: true })
+    const plan = await runCommand(Recover, [logDir, '--topic=orders', '--dry-run'])
+    const done = await runCommand(Recover, [logDir, '--topic=orders'])
+    const other = await runCommand(Recover, [logDir, '--topic=quiet', '--dry-run'])
+    const error = await recover(logDir, { topic: 'orders' }).then(() => '', String)
     for (const text of [plan.stdout, done.stderr, error])
       expect(text).toContain('offsets 0 to 499 are lost')
     expect([plan, done, other].map(({ exitStatus }) => exitStatus)).toEqual([3, 3, 0])

@@ -14,8 +14,8 @@ import { cellOf, COLUMNS, stemsIn, verdictsOn } from '../../support/segment-loss
 
 const TABLE = new URL('segment-losses.txt', import.meta.url)
 
-const partitionsIn = (root: string): string[] =>
-  readdirSync(root)
+const partitionsIn = (logDir: string): string[] =>
+  readdirSync(logDir)
     .filter((name) => /-\d+$/.test(name))
     .sort()
 

@@ -5,7 +5,7 @@ import { Header } from 'tar'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import { StoreMount } from '../../../src/sources/objects/store-mount.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 
@@ -28,7 +28,7 @@ function archiveOf(fileCount: number, settings: (i: number) => string[]): string
     entry('File', 'data/t-0/00000000000000000000.log'),
     Buffer.alloc(1024),
   ])
-  const archive = join(temporaryFolder(), 'odd.tgz')
+  const archive = join(temporaryDir(), 'odd.tgz')
   writeFileSync(archive, Buffer.concat([...files, gzipSync(end)]))
   return archive
 }

@@ -18,7 +18,7 @@ import Read from '../../../src/commands/read.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { isTaken } from '../../support/part.ts'
 import { MadeBucket } from '../../support/remote/made-bucket.ts'
 import { zipEntriesOf, zipOf } from '../../support/remote/made-zip.ts'
@@ -31,13 +31,13 @@ const set = new TieredSet('aiven-plain')
 const truth = set.truth('payments-0', 'read_committed')
 
 function tarOf(dir: string, name: string, ...flags: readonly string[]): string {
-  const archive = join(temporaryFolder(), name)
+  const archive = join(temporaryDir(), name)
   execFileSync('tar', ['-cf', archive, ...flags, '-C', dir, '.'])
   return archive
 }
 
 function written(name: string, bytes: Buffer): string {
-  const archive = join(temporaryFolder(), name)
+  const archive = join(temporaryDir(), name)
   writeFileSync(archive, bytes)
   return archive
 }
@@ -73,7 +73,7 @@ describe.each([
   })
 
   it.runIf(isTaken(kinds++, 3))('is read in S3', async () => {
-    const buckets = temporaryFolder()
+    const buckets = temporaryDir()
     const name = archive.slice(archive.lastIndexOf('/'))
     cpSync(archive, join(buckets, 'backups', name))
     const { endpoint } = await startS3Server(buckets)
@@ -102,7 +102,7 @@ describe.each([
 })
 
 it('reads a deflated entry of several megabytes, from its middle too', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   new MadeBucket(dir, { valueBytes: 500 }).upload({ baseOffset: 0, batchCount: 1000 })
   const archive = written('bucket.zip', zipOf(zipEntriesOf(dir), 'deflated'))
   expect((await runCommand(Read, [archive, '--offset', '9000', '--count'])).stdout).toBe('1000\n')
@@ -116,7 +116,7 @@ it.each([
   ['--sparse-version=0.0', '--format=pax'],
 ])('expands sparse indexes below long names: %s', async (...flags) => {
   needLinux()
-  const top = temporaryFolder()
+  const top = temporaryDir()
   const dir = join(top, 'ä'.repeat(100), 'ledger-0')
   cpSync(join(FIXTURES, 'crash/ledger-0'), dir, { recursive: true })
   const index = readdirSync(dir).find((name) => name.endsWith('.index')) ?? ''
@@ -152,7 +152,7 @@ it('names the log directories of an archive that has several clusters', async ()
 })
 
 it('follows no link, drops .. from names, and leaves no file behind', async () => {
-  const top = temporaryFolder()
+  const top = temporaryDir()
   cpSync(set.path('broker-1/not-tiered-0'), join(top, 'not-tiered-0'), { recursive: true })
   symlinkSync(set.path('broker-1/orders-0'), join(top, 'orders-0'))
   const linked = tarOf(top, 'linked.tgz', '-z')
@@ -164,7 +164,7 @@ it('follows no link, drops .. from names, and leaves no file behind', async () =
       'stored',
     ),
   )
-  const temporary = join(temporaryFolder(), 'tmp')
+  const temporary = join(temporaryDir(), 'tmp')
   mkdirSync(temporary)
   vi.stubEnv('TMPDIR', temporary)
   atEndOfTest(() => void vi.unstubAllEnvs())
@@ -178,7 +178,7 @@ it('follows no link, drops .. from names, and leaves no file behind', async () =
 })
 
 it('verify warns of a link below its path, as it does on the disk', async () => {
-  const top = temporaryFolder()
+  const top = temporaryDir()
   cpSync(set.path('broker-1/not-tiered-0'), join(top, 'not-tiered-0'), { recursive: true })
   symlinkSync(set.path('broker-1/orders-0'), join(top, 'orders-0'))
   const archive = tarOf(top, 'linked.tar')

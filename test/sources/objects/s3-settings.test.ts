@@ -4,13 +4,13 @@ import { afterEach, expect, it, vi } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Read from '../../../src/commands/read.ts'
 import { readRecords } from '../../../src/operations/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 
-const top = temporaryFolder()
+const top = temporaryDir()
 const certificate = makeCertificate(top)
 const [s3, other, secure] = [
   await startS3Server(top),

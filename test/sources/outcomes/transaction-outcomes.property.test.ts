@@ -8,7 +8,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/ba
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { committedOffsets, hole, makeHoles } from '../../support/folders/holes.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
@@ -28,7 +28,7 @@ const holes = fc.array(hole, { minLength: 1, maxLength: 3 })
 
 /** All transactions end. The markers of even producers raise the epoch, as with KIP-890. */
 function written(steps: readonly Step[]): string {
-  const dir = join(temporaryFolder(), 't-0')
+  const dir = join(temporaryDir(), 't-0')
   const log = Log.open(dir, { now: () => 0n })
   for (const [producerId, type] of [...steps, ...PRODUCERS.map((id): Step => [id, 'COMMIT'])]) {
     const baseOffset = log.logEndOffset
@@ -58,7 +58,7 @@ async function readAndSalvage(dir: string) {
   const flags = ['--skip-damaged', '--isolation', 'read_committed', '--template', '%o\\n']
   const { stdout, stderr } = await runCommand(Read, [dir, ...flags])
   const offsets = stdout.split('\n').slice(0, -1).map(Number)
-  const saved = join(temporaryFolder(), 't-0')
+  const saved = join(temporaryDir(), 't-0')
   await succeeds(Recover, dir, '--salvage', saved)
   expect(committedOffsets(saved)).toEqual(offsets)
   expect(verified([saved]).findings.filter(({ severity }) => severity !== 'info')).toEqual([])

@@ -12,7 +12,7 @@ import { OpenTransactions } from '../../../src/sources/outcomes/open-transaction
 import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { committedOffsets, hole, makeHoles } from '../../support/folders/holes.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { part, SEED } from '../../support/part.ts'
 import { newTarget, recordsIn } from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -22,7 +22,7 @@ import { verified } from '../../support/verified.ts'
 const PAYMENTS = 'broker-4.1.0/payments-0'
 const COMMITTED = committedOffsets(join(FIXTURES, PAYMENTS))
 const without = (first: number, last: number) => COMMITTED.filter((at) => at < first || at > last)
-const newPartition = () => join(temporaryFolder(), 'payments-0')
+const newPartition = () => join(temporaryDir(), 'payments-0')
 
 async function read(...argv: string[]) {
   const flags = ['--isolation', 'read_committed', '--template', '%o\\n']
@@ -147,8 +147,8 @@ describe('a segment is lost', () => {
   })
 
   test('without its indexes, a salvage names what is missing and in doubt, and can take its place', async () => {
-    const root = copyFixture('broker-4.1.0')
-    const [dir, saved] = [remove(join(root, 'payments-0'), /0020\./), newPartition()]
+    const logDir = copyFixture('broker-4.1.0')
+    const [dir, saved] = [remove(join(logDir, 'payments-0'), /0020\./), newPartition()]
     const output = await succeeds(Recover, dir, '--salvage', saved)
     expect(output).toContain('Missing offsets:\n  20 to 171\n')
     expect(output).toMatch(/in doubt.*\n {2}0 to 1\d of producer \d+: counts as aborted/)

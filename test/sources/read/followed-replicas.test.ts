@@ -6,10 +6,13 @@ import { performance } from '../../../src/base/platform/timers.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Source, type SourceOptions } from '../../../src/sources/locate/source.ts'
 import { TopicSelection } from '../../../src/sources/locate/topic-selection.ts'
-import { addedFolders } from '../../../src/sources/read/added-folders.ts'
+import { watchAddedPartitions } from '../../../src/sources/read/added-folders.ts'
 import { consume } from '../../../src/sources/read/consume.ts'
 import { mergedSource } from '../../../src/sources/read/merge.ts'
-import { type SourceSelection, sourcesOf } from '../../../src/sources/read/record-source.ts'
+import {
+  type SourceSelection,
+  partitionSourcesOf,
+} from '../../../src/sources/read/record-source.ts'
 import {
   diskFileSystem,
   Log,
@@ -22,7 +25,7 @@ import {
   numberedBatch,
   writeNumberedLog,
 } from '../../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { followWith, put } from '../../support/follower.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
@@ -42,7 +45,7 @@ const later = (from: number, to: number, epoch = 1) =>
 
 /** The log directories of three brokers, and a clock that each poll advances by a second. */
 function threeBrokers() {
-  const home = temporaryFolder()
+  const home = temporaryDir()
   const [clusterId, firstId] = [randomUuid(), randomUuid()]
   const dirOf = (id: number, name = 't-0'): string => join(home, `b${id}`, name)
   for (const id of ALL) {
@@ -82,8 +85,8 @@ function threeBrokers() {
     paths = ALL.map((id) => dirOf(id, '')),
   ) {
     const source = new Source(diskFileSystem, paths, options)
-    const sources = sourcesOf(source)
-    const changes = addedFolders(source, sources)
+    const sources = partitionSourcesOf(source)
+    const changes = watchAddedPartitions(source, sources)
     const merged = mergedSource(sources, 'time', () => changes.added())
     const pass = await merged.open({ isolation: 'default', ...selection, follow: true })
     onTestFinished(() => pass.close())
@@ -329,11 +332,13 @@ describe('a topic that is created again', () => {
     const nodes = threeNodes()
     const topics = await TopicSelection.of(['gone|forked'])
     const source = new Source(diskFileSystem, [nodes], { topics })
-    const changes = addedFolders(source, sourcesOf(source))
+    const changes = watchAddedPartitions(source, partitionSourcesOf(source))
     const dir = writeNumberedLog(join(nodes, 'node-2', 'gone-0'), [[{ at: 0, times: [0] }]])
     const metadata = { version: 0, topicId: randomUuid() }
     writePartitionMetadata(diskFileSystem, join(dir, PARTITION_METADATA_NAME), metadata)
-    await expect.poll(() => changes.added().map(({ folder }) => folder?.dir)).toEqual([dir])
+    await expect
+      .poll(() => changes.added().map(({ partitionDir }) => partitionDir?.dir))
+      .toEqual([dir])
   })
 
   it('is not left for the longer log of the old one', async () => {
@@ -346,7 +351,7 @@ describe('a topic that is created again', () => {
 })
 
 it('read --follow prints each record once while the brokers are killed in turn', async () => {
-  const dir = join(temporaryFolder(), 'nodes')
+  const dir = join(temporaryDir(), 'nodes')
   const cluster = await clusterOf({ dir, brokers: 3, topics: { t: { replicationFactor: 3 } } })
   const at = cluster.bootstrapServers.join()
   const values = ['first']

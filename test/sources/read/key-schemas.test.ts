@@ -32,6 +32,6 @@ test.each([
 ])('a decoder of schemas meets %s', (_, keys, areSeveral) => {
   const [ofPartition, ofTopic] = [new KeySchemas('t', 'debezium'), new KeySchemas('t', 'debezium')]
   for (const key of keys) ofPartition.see(Buffer.from(key, 'hex'))
-  for (const key of ofPartition.telling) ofTopic.see(Buffer.from(key))
+  for (const key of ofPartition.significantKeys) ofTopic.see(Buffer.from(key))
   expect(ofTopic.areSeveral).toBe(areSeveral)
 })

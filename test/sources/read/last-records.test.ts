@@ -4,7 +4,10 @@ import { describe, expect, it } from 'vitest'
 import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
 import { NO_FILTER, RecordFilter } from '../../../src/sources/read/filter.ts'
 import { openSelected } from '../../../src/sources/read/last-matches.ts'
-import { folderSource, type SourceSelection } from '../../../src/sources/read/record-source.ts'
+import {
+  partitionDirSource,
+  type SourceSelection,
+} from '../../../src/sources/read/record-source.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
 import { partOfRow } from '../../support/part.ts'
@@ -18,7 +21,7 @@ async function read(
   selection: SourceSelection,
 ): Promise<{ offsets: bigint[]; bytes: number; listings: number }> {
   const disk = new CountingFileSystem()
-  const source = folderSource(resolvePath(dir, disk.fs) as PartitionPath)
+  const source = partitionDirSource(resolvePath(dir, disk.fs) as PartitionPath)
   const pass = await openSelected(source, selection)
   const offsets: bigint[] = []
   for (let event = await pass.next(); event !== undefined; event = await pass.next())

@@ -9,10 +9,10 @@ import {
   CRC_POSITION,
   PRODUCER_ID_POSITION,
 } from '../../../src/records/layout.ts'
-import { RecordReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/sources/read/record-reader.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { SEED } from '../../support/part.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -38,7 +38,7 @@ const BATCHES = {
 
 /** Writes the `.log` files of a partition, and nothing beside them. */
 class Segments {
-  readonly dir = join(temporaryFolder(), 'orders-0')
+  readonly dir = join(temporaryDir(), 'orders-0')
   #bytes = Buffer.alloc(1024)
   #size = 0
   #base: bigint
@@ -118,7 +118,7 @@ describe.each([
       const { stdout } = await runCommand(Read, [dir, '--template=%o\\n', ...flags])
       expect(stdout).toBe(linesOf(committed))
     }
-    const lookahead = new RecordReader(logPlace({ fs: diskFileSystem, dir })).lookAhead()
+    const lookahead = new ListingReader(logPlace({ fs: diskFileSystem, dir })).lookAhead()
     onTestFinished(() => lookahead.close())
     const wrong = [...records, ...records.slice(0, 100)].filter((record) => {
       const outcome = lookahead.outcomeOf({ ...record, isTransactional: true, isControl: false })

@@ -4,12 +4,15 @@ import { expect, test } from 'vitest'
 import { consume } from '../../../src/sources/read/consume.ts'
 import { NO_FILTER, RecordFilter } from '../../../src/sources/read/filter.ts'
 import { recordToJsonLine } from '../../support/one-record.ts'
-import { sourcesOf, type SourceSelection } from '../../../src/sources/read/record-source.ts'
+import {
+  partitionSourcesOf,
+  type SourceSelection,
+} from '../../../src/sources/read/record-source.ts'
 import { type NextView, viewsOfRecords } from '../../../src/sources/read/record-view.ts'
 import { viewsOf } from '../../../src/sources/read/selected-records.ts'
 import { mixedLog } from '../../support/folders/mixed-log.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const SELECTIONS: readonly SourceSelection[] = [
@@ -38,7 +41,7 @@ test('windows have the records and notes of a walk that decodes each batch', asy
       }
       return true
     }
-    for (const source of sourcesOf(sourceAt([dir]))) {
+    for (const source of partitionSourcesOf(sourceAt([dir]))) {
       const pass = await source.open(inWindows ? selection : { ...selection, filter: undefined })
       await consume(pass, source, {
         skipDamaged: true,
@@ -53,7 +56,7 @@ test('windows have the records and notes of a walk that decodes each batch', asy
   }
   await fc.assert(
     fc.property(mixedLog, async (write) => {
-      const dir = join(temporaryFolder(), 'mixed-0')
+      const dir = join(temporaryDir(), 'mixed-0')
       write(dir)
       for (const selection of SELECTIONS)
         expect(await read(dir, selection, true).catch(String)).toEqual(

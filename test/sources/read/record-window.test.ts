@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { RecordWindow } from '../../../src/sources/read/record-window.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../../src/records/record-batch.ts'
-import { contextOf } from '../../../src/records/record-context.ts'
+import { recordContextOf } from '../../../src/records/record-context.ts'
 
 const ALL = { startOffset: 0n, onEnd: () => undefined }
 const PRODUCER = { producerId: 7n, producerEpoch: 1, baseSequence: 5 }
@@ -33,7 +33,7 @@ test('a reused view keeps nothing of the batch before', () => {
       for (const each of [before, batch]) expect(views.open(each)).toBe(true)
       for (const record of batch.records()) {
         const view = views.next()
-        expect([view?.toRecord(), view?.context]).toEqual([record, contextOf(batch, null)])
+        expect([view?.toRecord(), view?.context]).toEqual([record, recordContextOf(batch, null)])
       }
       expect(views.next()).toBeUndefined()
     }

@@ -2,11 +2,14 @@ import * as fc from 'fast-check'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { openSelected } from '../../../src/sources/read/last-matches.ts'
-import { sourcesOf, type SourceSelection } from '../../../src/sources/read/record-source.ts'
+import {
+  partitionSourcesOf,
+  type SourceSelection,
+} from '../../../src/sources/read/record-source.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const time = fc.bigInt({ min: 0n, max: 60n })
 const bound = fc.option(fc.bigInt({ min: -1n, max: 62n }), { nil: undefined })
@@ -21,7 +24,7 @@ test('a range of time has exactly the records in it, in whatever order their tim
         maxLength: 4,
       }),
       async (batches, compression, ranges) => {
-        const dir = join(temporaryFolder(), 'times-0')
+        const dir = join(temporaryDir(), 'times-0')
         // Several segments, and an index entry for nearly each batch.
         const config = { 'segment.bytes': '400', 'index.interval.bytes': '1' }
         const log = Log.open(dir, { config, now: () => 60n })
@@ -53,7 +56,7 @@ async function read(
 ): Promise<{ readonly offsets: bigint[]; readonly wrongCounts: number }> {
   const offsets: bigint[] = []
   let wrongCounts = 0
-  for (const source of sourcesOf(sourceAt([dir]))) {
+  for (const source of partitionSourcesOf(sourceAt([dir]))) {
     const pass = await openSelected(source, selection)
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind !== 'batch') throw new Error(event.kind)

@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { RecordReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/sources/read/record-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
@@ -13,7 +13,7 @@ const CASES = join(FIXTURES, 'cases')
 
 /** The offsets that are read, and how many times damage is reported. */
 function read(dir: string): { readonly offsets: readonly bigint[]; readonly damage: number } {
-  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read()
+  const pass = new ListingReader(logPlace({ fs: diskFileSystem, dir })).read()
   const offsets: bigint[] = []
   let damage = 0
   try {
@@ -28,7 +28,7 @@ function read(dir: string): { readonly offsets: readonly bigint[]; readonly dama
 }
 
 function partition(...offsets: readonly bigint[]): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   mkdirSync(dir)
   const batches = offsets.map((baseOffset) => {
     const builder = new BatchBuilder({ baseOffset })

@@ -6,7 +6,7 @@ import Diff from '../../../src/commands/diff.ts'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
 
@@ -17,14 +17,14 @@ const named = (base: number): string => String(base).padStart(20, '0')
 /** A log of three segments with 400 records. */
 let whole: string
 beforeAll(() => {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', folder])
-  whole = join(folder, '4.3.1/clean/t-none-0')
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', dir])
+  whole = join(dir, '4.3.1/clean/t-none-0')
 })
 
 /** @param names what the three segments are called afterwards */
 function renamed(names: readonly number[]): string {
-  const dir = join(temporaryFolder(), 't-none-0')
+  const dir = join(temporaryDir(), 't-none-0')
   cpSync(whole, dir, { recursive: true })
   const move = (from: string, to: string): void => {
     for (const suffix of SUFFIXES)
@@ -47,9 +47,9 @@ it.each([
   const dir = renamed(names)
   const found = verified([dir]).findings.filter(({ code }) => code === 'N7-segment-name')
   expect(found.map(({ message }) => message)).toHaveLength(count)
-  const folder = join(temporaryFolder(), 'saved')
-  expect((await runCommand(Recover, [dir, '--salvage', folder])).exitStatus).toBe(0)
-  expect((await runCommand(Diff, [whole, join(folder, 't-none-0')])).exitStatus).toBe(0)
+  const directory = join(temporaryDir(), 'saved')
+  expect((await runCommand(Recover, [dir, '--salvage', directory])).exitStatus).toBe(0)
+  expect((await runCommand(Diff, [whole, join(directory, 't-none-0')])).exitStatus).toBe(0)
   expect((await runCommand(Read, [dir, '--skip-damaged', '--count'])).stdout.trim()).toBe('400')
 })
 

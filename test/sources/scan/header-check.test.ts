@@ -7,7 +7,7 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { PartitionWalk, readOnlyContext } from '../../../src/sources/scan/partition-walk.ts'
 import { diskFileSystem, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { alter, flip, logsOf, nth, storedBatches } from '../../support/folders/written-replicas.ts'
 import { rowsIn } from '../../support/repair-model/reads.ts'
 import { SmallLog } from '../../support/repair-model/small-log.ts'
@@ -16,7 +16,7 @@ import { verified } from '../../support/verified.ts'
 
 /** The log is closed after each record. */
 async function logOf(epochs: number[]) {
-  const log = SmallLog.empty(join(temporaryFolder(), 'data'), false)
+  const log = SmallLog.empty(join(temporaryDir(), 'data'), false)
   for (const epoch of epochs) {
     log.model.epoch = epoch
     await log.append(1)
@@ -42,7 +42,7 @@ describe('an older snapshot does not speak against the last batch', () => {
 
   it('after a gap', async () => {
     const log = await logOf([0, 0, 0, 0])
-    const older = log.copyTo(join(temporaryFolder(), 'older'))
+    const older = log.copyTo(join(temporaryDir(), 'older'))
     await log.erase()
     copyFileSync(join(older.dir, snapshotFileName(3n)), join(log.dir, snapshotFileName(3n)))
     expect(await read(log.dir)).toEqual({ exitStatus: 0, offsets: [0, 1, 3] })
@@ -55,7 +55,7 @@ describe('an older snapshot does not speak against the last batch', () => {
     flip(nth(storedBatches(dir), 2))
     expect((await read(dir, '--skip-damaged')).offsets).toEqual([0, 1, 3])
     expect(faultsOfLog(dir)).toEqual(['L4-crc-mismatch'])
-    const saved = join(temporaryFolder(), 'saved')
+    const saved = join(temporaryDir(), 'saved')
     await runCommand(Recover, [dir, '--salvage', saved])
     expect((await read(saved)).offsets).toEqual([0, 1, 3])
   })

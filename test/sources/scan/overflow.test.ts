@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { RecordReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/sources/read/record-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OFFSET_POSITION } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 function batchAt(baseOffset: bigint): Buffer {
@@ -19,12 +19,12 @@ function read(segments: ReadonlyMap<bigint, readonly Buffer[]>): {
   readonly offsets: readonly bigint[]
   readonly damaged: boolean
 } {
-  const dir = join(temporaryFolder(), 'old-0')
+  const dir = join(temporaryDir(), 'old-0')
   mkdirSync(dir)
   for (const [base, batches] of segments) {
     writeFileSync(join(dir, `${base.toString().padStart(20, '0')}.log`), Buffer.concat(batches))
   }
-  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read()
+  const pass = new ListingReader(logPlace({ fs: diskFileSystem, dir })).read()
   const offsets: bigint[] = []
   let damaged = false
   try {

@@ -16,7 +16,7 @@ import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
 import { runLine } from '../../support/readers.ts'
 
 describe('a partition that stands still is listed three times, and once more by a read that holds its files', () => {
-  const root = copyFixture('broker-4.1.0')
+  const logDir = copyFixture('broker-4.1.0')
 
   it.each([
     'read DIR',
@@ -31,8 +31,8 @@ describe('a partition that stands still is listed three times, and once more by 
     for (const topic of ['orders-none', 'payments', 'compacted', 'trimmed']) {
       list.mockClear()
       const words = line
-        .replace('DIR', shellQuoted(join(root, `${topic}-0`)))
-        .replace('ROOT', shellQuoted(root))
+        .replace('DIR', shellQuoted(join(logDir, `${topic}-0`)))
+        .replace('ROOT', shellQuoted(logDir))
       expect((await runLine(words.replace('TOPIC', topic))).exitStatus).toBe(0)
       const count = list.mock.calls.filter(([dir]) => basename(dir) === `${topic}-0`).length
       expect(count, topic).toBeGreaterThan(0)

@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { dumpLog } from '../../../src/operations/dump/log.ts'
-import { RecordReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/sources/read/record-reader.ts'
 import { salvagePartition } from '../../../src/operations/repair/salvage.ts'
 import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
 import { Log, parseLogConfig, type FileSystem } from '../../../src/storage/index.ts'
 import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
@@ -62,7 +62,7 @@ const hostile: Readonly<Record<string, () => Buffer>> = {
 }
 
 function partition(content: Buffer): { readonly dir: string; readonly path: string } {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   mkdirSync(dir)
   const path = join(dir, LOG)
   writeFileSync(path, content)
@@ -75,7 +75,7 @@ const drained = (items: Iterable<unknown>): void => {
 
 /** Reads past all damage to the end and returns the offsets of the batches. */
 function readAll(fs: FileSystem, dir: string): bigint[] {
-  const pass = new RecordReader(logPlace({ fs, dir })).read()
+  const pass = new ListingReader(logPlace({ fs, dir })).read()
   const offsets: bigint[] = []
   try {
     for (let event = pass.next(); event !== undefined; event = pass.next()) {
@@ -96,7 +96,7 @@ function dumped(fs: FileSystem, path: string): bigint[] {
 }
 
 const salvage = (fs: FileSystem, dir: string): ReturnType<typeof salvagePartition> =>
-  salvagePartition({ dir, shown: dir }, join(temporaryFolder(), 'out'), {
+  salvagePartition({ dir, displayPath: dir }, join(temporaryDir(), 'out'), {
     fs,
     config: {},
     now: 0n,

@@ -7,8 +7,8 @@ import Offsets from '../../../src/commands/offsets.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
 import { writable } from '../../support/folders/writable.ts'
@@ -17,16 +17,16 @@ const LOG_STARTS = 'log-start-offset-checkpoint'
 const SNAPSHOT = '__cluster_metadata-0/00000000000000000270-0000000001.checkpoint'
 
 /** What a broker of Kafka 4.3.1 left, before it was copied badly. */
-let root: string
+let logDir: string
 beforeEach(() => {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', folder])
-  root = join(folder, '4.3.1/clean')
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', dir])
+  logDir = join(dir, '4.3.1/clean')
 })
 
 async function start(acceptLoss = false): Promise<readonly string[]> {
   await using broker = await startBroker({
-    dir: root,
+    dir: logDir,
     acceptLoss,
     brokerConfig: { 'log.retention.ms': '-1' },
   })
@@ -35,12 +35,12 @@ async function start(acceptLoss = false): Promise<readonly string[]> {
 
 it('a partition of which the files are missing has lost its records, as one checkpoint tells', async () => {
   for (const name of ['.kafka_cleanshutdown', 'recovery-point-offset-checkpoint']) {
-    rmSync(join(root, name))
+    rmSync(join(logDir, name))
   }
-  for (const name of readdirSync(join(root, 't-zstd-0'))) {
-    if (/^\d/.test(name)) rmSync(join(root, 't-zstd-0', name))
+  for (const name of readdirSync(join(logDir, 't-zstd-0'))) {
+    if (/^\d/.test(name)) rmSync(join(logDir, 't-zstd-0', name))
   }
-  const errors = verified([root]).findings.filter(({ severity }) => severity === 'error')
+  const errors = verified([logDir]).findings.filter(({ severity }) => severity === 'error')
   expect(errors.map(({ message }) => message)).toEqual([
     'offsets 0 to 399 are lost: the log had reached them when it was closed or flushed',
   ])
@@ -50,63 +50,63 @@ it('a partition of which the files are missing has lost its records, as one chec
 
 it('offsets that are missing between two segments are a lost segment, unless the topic is compacted', () => {
   for (const suffix of ['log', 'index', 'timeindex', 'snapshot']) {
-    rmSync(join(root, 't-none-0', `00000000000000000142.${suffix}`))
+    rmSync(join(logDir, 't-none-0', `00000000000000000142.${suffix}`))
   }
-  const errors = verified([root]).findings.filter(({ severity }) => severity === 'error')
+  const errors = verified([logDir]).findings.filter(({ severity }) => severity === 'error')
   expect(errors.map(({ code, message }) => `${code}: ${message}`)).toEqual([
     'N8-segment-missing: offsets 142 to 282 are lost: no segment has them, and the topic is not compacted',
   ])
 })
 
 it('a log start that cannot be read keeps a broker from bringing deleted records back', async () => {
-  const path = join(root, LOG_STARTS)
+  const path = join(logDir, LOG_STARTS)
   writeFileSync(path, readFileSync(path, 'utf8').replace('\n1\n', '\n2\n'))
-  const before = folderState(root)
+  const before = dirState(logDir)
   await expect(start()).rejects.toThrow(/records that were deleted would come back/)
-  expect(folderState(root)).toEqual(before)
-  expect((await runCommand(Reindex, [root])).exitStatus).toBe(0)
+  expect(dirState(logDir)).toEqual(before)
+  expect((await runCommand(Reindex, [logDir])).exitStatus).toBe(0)
   await start()
-  expect((await runCommand(Offsets, [join(root, 't-del-0'), '--json'])).stdout).toContain('157')
+  expect((await runCommand(Offsets, [join(logDir, 't-del-0'), '--json'])).stdout).toContain('157')
 })
 
 it('a log is not emptied because of a log start beyond its end', async () => {
-  writeFileSync(join(root, LOG_STARTS), '0\n1\nt-none 0 5000\n')
-  const before = folderState(root)
+  writeFileSync(join(logDir, LOG_STARTS), '0\n1\nt-none 0 5000\n')
+  const before = dirState(logDir)
   await expect(start()).rejects.toThrow(/t-none-0 would be emptied: it ends at offset 400/)
-  expect(folderState(root)).toEqual(before)
+  expect(dirState(logDir)).toEqual(before)
 })
 
 it('a damaged snapshot of the metadata is moved away if the log has all of it', async () => {
-  const path = join(root, SNAPSHOT)
+  const path = join(logDir, SNAPSHOT)
   writeFileSync(writable(path), '')
-  const fatal = verified([root]).findings.filter(({ severity }) => severity === 'fatal')
+  const fatal = verified([logDir]).findings.filter(({ severity }) => severity === 'fatal')
   expect(fatal.map(({ code, hint }) => [code, hint])).toEqual([
     [
       'K20-metadata-snapshot',
       'move the snapshot out of the directory, because the log has the same records',
     ],
   ])
-  renameSync(path, join(temporaryFolder(), 'snapshot'))
+  renameSync(path, join(temporaryDir(), 'snapshot'))
   expect(await start()).toEqual([])
 })
 
 it('reindex writes the meta.properties of a root of which only the partitions were copied', async () => {
-  for (const entry of readdirSync(root, { withFileTypes: true })) {
-    if (entry.isFile()) rmSync(join(root, entry.name))
+  for (const entry of readdirSync(logDir, { withFileTypes: true })) {
+    if (entry.isFile()) rmSync(join(logDir, entry.name))
   }
-  expect((await runCommand(Reindex, [root])).exitStatus).toBe(0)
-  expect(existsSync(join(root, 'meta.properties'))).toBe(true)
+  expect((await runCommand(Reindex, [logDir])).exitStatus).toBe(0)
+  expect(existsSync(join(logDir, 'meta.properties'))).toBe(true)
   expect((await start()).filter((line) => line.includes('was renamed to'))).toEqual([])
 })
 
 it('reindex refuses a node id that a whole meta.properties contradicts', async () => {
-  const { exitStatus, stderr } = await runCommand(Reindex, [root, '--node-id', '7'])
+  const { exitStatus, stderr } = await runCommand(Reindex, [logDir, '--node-id', '7'])
   expect(exitStatus).toBe(2)
   expect(stderr).toContain('--node-id 7')
 })
 
 it('adopt says which partitions of a root it leaves out', async () => {
-  renameSync(join(root, 't-none-0'), join(root, `t-none-0.${'0'.repeat(32)}-stray`))
-  const { stderr } = await runCommand(Adopt, [root, '--into', join(temporaryFolder(), 'new')])
+  renameSync(join(logDir, 't-none-0'), join(logDir, `t-none-0.${'0'.repeat(32)}-stray`))
+  const { stderr } = await runCommand(Adopt, [logDir, '--into', join(temporaryDir(), 'new')])
   expect(stderr).toContain('1 directory that a broker has renamed as stray')
 })

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import Reindex from '../../../src/commands/reindex.ts'
-import { partOfRoot } from '../../support/folders/part-of-root.ts'
+import { partOfLogDir } from '../../support/folders/part-of-root.ts'
 import { appendCopies } from '../../support/folders/metadata-topic.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
@@ -16,7 +16,7 @@ let first: string
 let second: string
 let original: string
 beforeEach(() => {
-  first = partOfRoot('payments-0', 'trimmed-0')
+  first = partOfLogDir('payments-0', 'trimmed-0')
   // Otherwise reindex would note that the partitions of the other topics are missing.
   appendCopies(first, ({ type, value }) =>
     type === 'TopicRecord' && !['payments', 'trimmed'].includes(value.name)
@@ -80,7 +80,7 @@ it('log directories that disagree about the cluster get the id of one of them', 
 })
 
 it('log directories with the same partition are of two nodes, and keep their ids apart', async () => {
-  const copy = partOfRoot('payments-0', 'trimmed-0')
+  const copy = partOfLogDir('payments-0', 'trimmed-0')
   rmSync(join(copy, META))
   writeFileSync(join(first, META), original.replace(CLUSTER, OTHER_CLUSTER))
   expect((await runCommand(Reindex, [copy, first])).exitStatus).toBe(0)

@@ -20,7 +20,7 @@ import type { AdoptedTopic } from '../../../src/server/adopt/adopt.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { without } from '../../support/kafka/broker-states/metadata-log.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
@@ -30,8 +30,8 @@ const METADATA = '__cluster_metadata-0'
 const FIRST_LOG = '00000000000000000000.log'
 
 /** Findings of a log directory that a user has to know of. */
-function found(...roots: readonly string[]): readonly string[] {
-  return verified(roots)
+function found(...logDirs: readonly string[]): readonly string[] {
+  return verified(logDirs)
     .findings.filter(({ severity }) => severity !== 'info')
     .map(({ severity, code, message }) => `${severity} ${code}: ${message}`)
 }
@@ -46,37 +46,37 @@ async function losses(dir: string, acceptLoss = false): Promise<readonly string[
 }
 
 /** What a broker of Kafka 4.3.1 left, with four snapshots of its metadata. */
-let root: string
+let logDir: string
 beforeEach(() => {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', folder])
-  root = join(folder, '4.3.1/clean')
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(FIXTURES, 'versions/4.3.1.tar.gz'), '-C', dir])
+  logDir = join(dir, '4.3.1/clean')
 })
 
 describe('damage of the metadata log before its newest snapshot', () => {
   beforeEach(() => {
-    const path = join(root, METADATA, FIRST_LOG)
+    const path = join(logDir, METADATA, FIRST_LOG)
     const bytes = readFileSync(path)
     bytes.writeUInt8(bytes.readUInt8(4562) ^ 1, 4562)
     writeFileSync(path, bytes)
   })
 
   it('loses no record that the snapshot holds', async () => {
-    const { stdout } = await runCommand(Verify, [root])
+    const { stdout } = await runCommand(Verify, [logDir])
     expect(stdout).toContain('would end the log at offset 270 and remove 2 offsets')
     expect(stdout).toContain('the snapshot at offset 270 covers the damaged part')
   })
 
   it('is gone when the copy of "recover --salvage" takes its place', async () => {
-    const refusal = await losses(root).then(String, (error: unknown) => error)
+    const refusal = await losses(logDir).then(String, (error: unknown) => error)
     expect(refusal).toMatchObject({ hint: expect.stringContaining('--salvage DIR') as string })
-    const dir = join(root, METADATA)
-    const saved = join(temporaryFolder(), 'saved')
+    const dir = join(logDir, METADATA)
+    const saved = join(temporaryDir(), 'saved')
     expect((await runCommand(Recover, [dir, '--salvage', saved])).exitStatus).toBe(0)
     rmSync(dir, { recursive: true })
     renameSync(join(saved, METADATA), dir)
-    expect(found(root)).toEqual([])
-    expect(await losses(root)).toEqual([])
+    expect(found(logDir)).toEqual([])
+    expect(await losses(logDir)).toEqual([])
   })
 })
 
@@ -95,13 +95,13 @@ it('adopt takes the settings that are left of a damaged metadata log', async () 
     [FIRST_LOG, 3000],
     [FIRST_LOG, 4315 + 2],
   ] as const) {
-    const path = join(root, METADATA, name)
+    const path = join(logDir, METADATA, name)
     const bytes = readFileSync(path)
     bytes.writeUInt8(bytes.readUInt8(position) ^ 1, position)
     writeFileSync(writable(path), bytes)
   }
-  const into = join(temporaryFolder(), 'new')
-  const { stdout, exitStatus } = await runCommand(Adopt, [root, '--into', into, '--json'])
+  const into = join(temporaryDir(), 'new')
+  const { stdout, exitStatus } = await runCommand(Adopt, [logDir, '--into', into, '--json'])
   expect(exitStatus).toBe(0)
   const { topics } = JSON.parse(stdout) as { readonly topics: readonly AdoptedTopic[] }
   expect(topics.filter(({ hadUnknownConfig }) => hadUnknownConfig)).toEqual([])
@@ -116,7 +116,7 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
   const { stderr, exitStatus } = await runCommand(Recover, [other, '--accept-loss'])
   expect(exitStatus).toBe(3)
   expect(stderr).toContain('a broker will rename 16 partitions')
-  const into = join(temporaryFolder(), 'new')
+  const into = join(temporaryDir(), 'new')
   const [, backup = ''] = /"kafkats restore ([^"]+)"/.exec(stderr) ?? []
   expect((await runCommand(Restore, [...shellWords(backup)])).exitStatus).toBe(0)
   expect(stderr).toContain(
@@ -126,27 +126,27 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
 })
 
 it('a metadata log of another log directory is one error, not one for each partition', () => {
-  rmSync(join(root, METADATA), { recursive: true })
-  cpSync(join(FIXTURES, 'broker-4.1.0', METADATA), join(root, METADATA), { recursive: true })
-  expect(found(root)).toEqual([
+  rmSync(join(logDir, METADATA), { recursive: true })
+  cpSync(join(FIXTURES, 'broker-4.1.0', METADATA), join(logDir, METADATA), { recursive: true })
+  expect(found(logDir)).toEqual([
     'error K27-foreign-metadata: the metadata log lists none of the 25 partitions here, so a broker would rename all of them as strays',
   ])
 })
 
 describe('a partition directory that the metadata log', () => {
   it('does not know is set aside', () => {
-    cpSync(join(root, 't-none-0'), join(root, 't-none-7'), { recursive: true })
-    expect(found(root)).toContainEqual(
+    cpSync(join(logDir, 't-none-0'), join(logDir, 't-none-7'), { recursive: true })
+    expect(found(logDir)).toContainEqual(
       'error K24-not-in-metadata: a broker would rename the directory as a stray partition, because the metadata log does not know the partition',
     )
   })
 
   it('has under another name was renamed', () => {
-    const [one, other, aside] = ['t-none-0', 't-gzip-0', 'aside'].map((name) => join(root, name))
+    const [one, other, aside] = ['t-none-0', 't-gzip-0', 'aside'].map((name) => join(logDir, name))
     renameSync(one ?? '', aside ?? '')
     renameSync(other ?? '', one ?? '')
     renameSync(aside ?? '', other ?? '')
-    const hints = verified([root]).findings.flatMap(({ code, hint }) =>
+    const hints = verified([logDir]).findings.flatMap(({ code, hint }) =>
       code === 'K24-not-in-metadata' ? [hint] : [],
     )
     expect(hints.sort()).toEqual([
@@ -157,7 +157,7 @@ describe('a partition directory that the metadata log', () => {
 
   it('has under another name goes back to that topic when a broker has set it aside', async () => {
     const [one = '', other = '', aside = ''] = ['t-none-0', 't-gzip-0', 'aside'].map((name) =>
-      join(root, name),
+      join(logDir, name),
     )
     const records = (await runCommand(Read, [one])).stdout
     for (const [from, to] of [
@@ -166,18 +166,18 @@ describe('a partition directory that the metadata log', () => {
       [aside, other],
     ] as const)
       renameSync(from, to)
-    const into = ['--into', join(temporaryFolder(), 'new')]
+    const into = ['--into', join(temporaryDir(), 'new')]
     expect((await runCommand(Adopt, [one, ...into])).stderr).toContain('rename it to t-gzip-0')
-    await losses(root)
-    expect(found(root)).toEqual([])
-    const hints = verified([root]).findings.flatMap(({ code, hint }) =>
+    await losses(logDir)
+    expect(found(logDir)).toEqual([])
+    const hints = verified([logDir]).findings.flatMap(({ code, hint }) =>
       code === 'K13-set-aside' ? (hint ?? []) : [],
     )
     for (const hint of hints) {
       const [, name = ''] = /rename it to (\S+),/.exec(hint) ?? []
       const topic = name.slice(0, name.indexOf('-0.'))
-      const from = readdirSync(root).find((each) => each.endsWith(name.slice(topic.length)))
-      renameSync(join(root, from ?? ''), join(root, name))
+      const from = readdirSync(logDir).find((each) => each.endsWith(name.slice(topic.length)))
+      renameSync(join(logDir, from ?? ''), join(logDir, name))
       const [, line = ''] = /"kafkats adopt ([^"]+)"/.exec(hint) ?? []
       expect((await runCommand(Adopt, [...shellWords(line)])).exitStatus).toBe(0)
     }
@@ -186,55 +186,57 @@ describe('a partition directory that the metadata log', () => {
   })
 
   it('did not know for a while is adopted with the name that a broker gave it', async () => {
-    const stray = join(root, 't-none-0.e532ab70553e4340b38940b1702b0cad-stray')
-    renameSync(join(root, 't-none-0'), stray)
-    expect((await runCommand(Adopt, [stray, '--into', root])).exitStatus).toBe(0)
-    expect((await runCommand(Read, [join(root, 't-none-0'), '--count'])).stdout).toBe('400\n')
+    const stray = join(logDir, 't-none-0.e532ab70553e4340b38940b1702b0cad-stray')
+    renameSync(join(logDir, 't-none-0'), stray)
+    expect((await runCommand(Adopt, [stray, '--into', logDir])).exitStatus).toBe(0)
+    expect((await runCommand(Read, [join(logDir, 't-none-0'), '--count'])).stdout).toBe('400\n')
   })
 
   it('has, and that is gone, is a loss', async () => {
-    rmSync(join(root, 't-none-0'), { recursive: true })
-    expect(found(root)).toEqual([
+    rmSync(join(logDir, 't-none-0'), { recursive: true })
+    expect(found(logDir)).toEqual([
       'error K26-partition-lost: the directory t-none-0 is gone, and with it all records below offset 400: a broker creates it empty',
     ])
-    await expect(losses(root)).rejects.toThrow('offsets 0 to 399 are lost')
-    expect(await losses(root, true)).toEqual([expect.stringContaining('offsets 0 to 399 are lost')])
+    await expect(losses(logDir)).rejects.toThrow('offsets 0 to 399 are lost')
+    expect(await losses(logDir, true)).toEqual([
+      expect.stringContaining('offsets 0 to 399 are lost'),
+    ])
   })
 
   it('has, and of which only the log start is known, is a loss', () => {
-    rmSync(join(root, 't-none-0'), { recursive: true })
+    rmSync(join(logDir, 't-none-0'), { recursive: true })
     for (const name of ['recovery-point', 'replication', 'log-start'] as const) {
       const text = name === 'log-start' ? '0\n1\nt-none 0 137\n' : '0\n0\n'
-      writeFileSync(join(root, `${name}-offset-checkpoint`), text)
+      writeFileSync(join(logDir, `${name}-offset-checkpoint`), text)
     }
-    expect(found(root).join()).toContain('all records below offset 137')
+    expect(found(logDir).join()).toContain('all records below offset 137')
   })
 
   it('has, and that had no records, is named in the verdict', async () => {
-    rmSync(join(root, 't-none-0'), { recursive: true })
-    for (const name of readdirSync(root).filter((each) => each.endsWith('-checkpoint'))) {
-      rmSync(join(root, name))
+    rmSync(join(logDir, 't-none-0'), { recursive: true })
+    for (const name of readdirSync(logDir).filter((each) => each.endsWith('-checkpoint'))) {
+      rmSync(join(logDir, name))
     }
-    const { stdout } = await runCommand(Verify, [root])
+    const { stdout } = await runCommand(Verify, [logDir])
     expect(stdout).toMatch(/^Note: there is no directory t-none-0: a broker creates it empty\.$/m)
   })
 
   it('has is looked for in all log directories that are named', () => {
-    const second = `${root}-b`
-    cpSync(join(root, 'meta.properties'), join(second, 'meta.properties'))
-    renameSync(join(root, 't-none-0'), join(second, 't-none-0'))
-    expect(found(root).join()).toContain('K26-partition-lost')
-    expect(found(root, second).join()).not.toContain('K26-partition-lost')
+    const second = `${logDir}-b`
+    cpSync(join(logDir, 'meta.properties'), join(second, 'meta.properties'))
+    renameSync(join(logDir, 't-none-0'), join(second, 't-none-0'))
+    expect(found(logDir).join()).toContain('K26-partition-lost')
+    expect(found(logDir, second).join()).not.toContain('K26-partition-lost')
   })
 })
 
 it.each([true, false])(
   'a start says that the last segment is gone; closed in order: %s',
   async (closed) => {
-    if (!closed) rmSync(join(root, '.kafka_cleanshutdown'))
-    rmSync(join(root, 't-none-0', '00000000000000000283.log'))
-    await expect(losses(root)).rejects.toThrow('offsets 283 to 399 are lost')
-    expect(await losses(root, true)).toEqual([
+    if (!closed) rmSync(join(logDir, '.kafka_cleanshutdown'))
+    rmSync(join(logDir, 't-none-0', '00000000000000000283.log'))
+    await expect(losses(logDir)).rejects.toThrow('offsets 283 to 399 are lost')
+    expect(await losses(logDir, true)).toEqual([
       expect.stringContaining('offsets 283 to 399 are lost'),
     ])
   },
@@ -242,37 +244,37 @@ it.each([true, false])(
 
 describe('a log that does not end where it was closed is recovered', () => {
   it('after its last batch was cut off', async () => {
-    const path = join(root, 't-retain-0', '00000000000000000397.log')
+    const path = join(logDir, 't-retain-0', '00000000000000000397.log')
     truncateSync(path, statSync(path).size - 30)
-    await expect(losses(root)).rejects.toThrow('offsets 397 to 399 are lost')
-    const [line] = await losses(root, true)
+    await expect(losses(logDir)).rejects.toThrow('offsets 397 to 399 are lost')
+    const [line] = await losses(logDir, true)
     expect(line).toMatch(/^t-retain-0 lost offsets 397 to 399, among them 0 intact records: /)
   })
 
   it('after a bit of its index was flipped, and loses nothing', async () => {
-    const path = join(root, 't-none-0', '00000000000000000283.index')
+    const path = join(logDir, 't-none-0', '00000000000000000283.index')
     const bytes = readFileSync(path)
     bytes.writeUInt8(0x40, 53)
     writeFileSync(path, bytes)
-    expect(await losses(root)).toEqual([])
-    expect((await runCommand(Read, [join(root, 't-none-0'), '--count'])).stdout).toBe('400\n')
+    expect(await losses(logDir)).toEqual([])
+    expect((await runCommand(Read, [join(logDir, 't-none-0'), '--count'])).stdout).toBe('400\n')
   })
 })
 
 it('records that no broker can have lost after a crash are an error', () => {
-  rmSync(join(root, '.kafka_cleanshutdown'))
+  rmSync(join(logDir, '.kafka_cleanshutdown'))
   for (const name of ['00000000000000000354.log', '00000000000000000354.index']) {
-    rmSync(join(root, 't-gzip-0', name))
+    rmSync(join(logDir, 't-gzip-0', name))
   }
-  expect(found(root)).toContainEqual(
+  expect(found(logDir)).toContainEqual(
     'error P4-lost-end: offsets 354 to 399 are lost: the log had reached them when it was closed or flushed',
   )
 })
 
 it('a log directory without metadata keeps its records, whatever their age', async () => {
-  rmSync(join(root, METADATA), { recursive: true })
-  rmSync(join(root, 'meta.properties'))
-  await using broker = await startBroker({ dir: root, port: 0 })
+  rmSync(join(logDir, METADATA), { recursive: true })
+  rmSync(join(logDir, 'meta.properties'))
+  await using broker = await startBroker({ dir: logDir, port: 0 })
   expect(broker.notes.join()).toContain("the topics' configs are unknown")
   const { config } = broker.logs.logs.get('t-none-0')?.log ?? {}
   expect(config?.retentionMs).toBe(-1n)
@@ -282,13 +284,13 @@ it('a log directory without metadata keeps its records, whatever their age', asy
 })
 
 it('a start says which partitions retention will empty', async () => {
-  await using broker = await startBroker({ dir: root, port: 0, acceptLoss: true })
+  await using broker = await startBroker({ dir: logDir, port: 0, acceptLoss: true })
   expect(broker.upcoming.join()).toMatch(/^retention will empty .* and \d+ more: /)
 })
 
 it('a log directory without its metadata log needs one from elsewhere', async () => {
-  rmSync(join(root, METADATA), { recursive: true })
-  const { stdout } = await runCommand(Verify, [root])
+  rmSync(join(logDir, METADATA), { recursive: true })
+  const { stdout } = await runCommand(Verify, [logDir])
   expect(stdout).toContain(
     '\nA broker can start on this log directory if its metadata log is in another one.\n',
   )

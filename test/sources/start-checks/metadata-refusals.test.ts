@@ -2,9 +2,9 @@ import { join } from 'node:path'
 import { beforeEach, expect, it } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { unpackedFixture } from '../../support/folders/unpacked.ts'
-import { makeRoot } from '../../support/kafka/broker-states.ts'
+import { makeLogDir } from '../../support/kafka/broker-states.ts'
 import {
   appended,
   config,
@@ -15,14 +15,14 @@ import {
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
 
-let root: string
-beforeEach(() => makeRoot((root = join(temporaryFolder(), 'data'))))
+let logDir: string
+beforeEach(() => makeLogDir((logDir = join(temporaryDir(), 'data'))))
 
-const found = (dir = root): readonly Finding[] =>
+const found = (dir = logDir): readonly Finding[] =>
   verified([dir]).findings.filter(({ code }) => /^K(22|24|3[345])/.test(code))
 
 it('the hint removes a second topic of one name', async () => {
-  appended([topicRecord('keyed'), partitionRecord([NEW_ID])])(root)
+  appended([topicRecord('keyed'), partitionRecord([NEW_ID])])(logDir)
   expect(found()).toMatchObject([{ code: 'K22-metadata-records' }])
   const [, words = ''] = /"kafkats truncate ([^"]+)"/.exec(found()[0]?.hint ?? '') ?? []
   expect((await runCommand(Truncate, shellWords(words))).exitStatus).toBe(0)
@@ -30,8 +30,8 @@ it('the hint removes a second topic of one name', async () => {
 })
 
 it('no hint truncates a later topic', () => {
-  appended([{ type: 'EndTransactionRecord', value: {} }])(root)
-  appended([topicRecord('later'), partitionRecord([NEW_ID])])(root)
+  appended([{ type: 'EndTransactionRecord', value: {} }])(logDir)
+  appended([topicRecord('later'), partitionRecord([NEW_ID])])(logDir)
   expect(found()[0]?.hint).toContain('kafkats adopt')
 })
 
@@ -42,11 +42,11 @@ it('such a record is a warning on a node that is no voter', () => {
 })
 
 it('a small segment.bytes is fatal only from the metadata.version of Kafka 4.1 on', () => {
-  config('segment.bytes', '10000')(root)
+  config('segment.bytes', '10000')(logDir)
   expect(found()).toMatchObject([{ code: 'K34-topic-config' }])
   expect(found()[0]?.message).toMatch(/keyed.*segment\.bytes/)
   appended([{ type: 'FeatureLevelRecord', value: { name: 'metadata.version', featureLevel: 21 } }])(
-    root,
+    logDir,
   )
   expect(found()).toMatchObject([{ code: 'K35-config-too-old', severity: 'info' }])
 })

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest'
 import { tryLoading } from '../../../src/sources/start-checks/trial.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 it('the metadata log is read once for all partitions of a root, and again when it has changed', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const startAndStop = async (): Promise<void> =>
     (await startBroker({ dir, topics: { orders: { partitions: 3 } } })).close()
   const counted = new CountingFileSystem()

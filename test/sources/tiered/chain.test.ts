@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest'
-import { type Candidate, chainOf, newestOf } from '../../../src/sources/tiered/chain.ts'
+import { type ChainCandidate, chainOf, newestOf } from '../../../src/sources/tiered/chain.ts'
 
 type Epochs = Readonly<Record<number, number>>
 
-const entries = (epochs: Epochs): Candidate['epochs'] =>
+const entries = (epochs: Epochs): ChainCandidate['epochs'] =>
   Object.entries(epochs).map(([epoch, start]) => ({
     epoch: Number(epoch),
     startOffset: BigInt(start),
   }))
 
-const segment = (first: number, last: number, epochs: Epochs = { 0: first }): Candidate => ({
+const segment = (first: number, last: number, epochs: Epochs = { 0: first }): ChainCandidate => ({
   baseOffset: BigInt(first),
   lastOffset: BigInt(last),
   epochs: entries(epochs),
@@ -17,7 +17,7 @@ const segment = (first: number, last: number, epochs: Epochs = { 0: first }): Ca
 
 /** Each link as `first..end of the segment's last offset`. */
 function chain(
-  candidates: readonly Candidate[],
+  candidates: readonly ChainCandidate[],
   start: number,
   end: number,
   history: Epochs = { 0: 0 },

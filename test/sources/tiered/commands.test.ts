@@ -17,26 +17,26 @@ import Topics from '../../../src/commands/topics.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { MadeBucket } from '../../support/remote/made-bucket.ts'
 import { readRecords, TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const set = new TieredSet('aiven-zstd-encrypted')
-const root = set.path('broker-1')
+const logDir = set.path('broker-1')
 const remote = ['--remote', set.bucket, ...set.keyFlags]
 
 it('shows the whole of a tiered topic in every command, and changes nothing', async () => {
-  const before = folderState(set.dir)
+  const before = dirState(set.dir)
   const json = async (...args: Parameters<typeof runCommand>): Promise<unknown> => {
     const run = await runCommand(args[0], [...(args[1] ?? []), ...remote, '--json'])
     expect(run.exitStatus, run.output).toBe(0)
     expect(run.stderr).not.toContain('remote')
     return JSON.parse(run.stdout)
   }
-  const orders = join(root, 'orders-0')
-  expect(await json(Topics, [root])).toContainEqual(
+  const orders = join(logDir, 'orders-0')
+  expect(await json(Topics, [logDir])).toContainEqual(
     expect.objectContaining({ topic: 'orders', records: 1000 }),
   )
   expect(await json(Info, [orders])).toMatchObject({
@@ -44,12 +44,12 @@ it('shows the whole of a tiered topic in every command, and changes nothing', as
     problems: [],
   })
   expect(await json(Segments, [orders])).toContainEqual(expect.objectContaining({ baseOffset: 0 }))
-  expect(await json(Offsets, [join(root, 'orders-1'), '--timestamp', 'max'])).toMatchObject({
+  expect(await json(Offsets, [join(logDir, 'orders-1'), '--timestamp', 'max'])).toMatchObject({
     found: { offset: 100 },
   })
-  expect(JSON.stringify(await json(Groups, [root, '--group', 'billing']))).toContain('"lag":500')
-  const file = join(temporaryFolder(), 'orders.ndjson')
-  expect(await json(Export, [root, '--topic', 'orders', '--output', file])).toMatchObject({
+  expect(JSON.stringify(await json(Groups, [logDir, '--group', 'billing']))).toContain('"lag":500')
+  const file = join(temporaryDir(), 'orders.ndjson')
+  expect(await json(Export, [logDir, '--topic', 'orders', '--output', file])).toMatchObject({
     records: 1000,
   })
   for (const [command, flag] of [
@@ -63,14 +63,14 @@ it('shows the whole of a tiered topic in every command, and changes nothing', as
       stdout: expect.stringContaining('00000000000000000000') as string,
     })
   }
-  expect(folderState(set.dir)).toEqual(before)
+  expect(dirState(set.dir)).toEqual(before)
 })
 
 it('takes a bucket, its prefix, a topic and a partition as paths, and partitions by their names', async () => {
   const prefixed = new TieredSet('aiven-zstd')
   const partition = dirname(prefixed.object('orders', 0, '.log'))
   const inBucket = prefixed.truth('orders-0').slice(0, 590)
-  const downloaded = join(temporaryFolder(), 'downloads')
+  const downloaded = join(temporaryDir(), 'downloads')
   cpSync(partition, downloaded, { recursive: true })
   for (const path of [
     partition,
@@ -107,14 +107,14 @@ it('decodes one object for dump, or names the key that it needs', async () => {
 })
 
 it('finds the log start of a partition directory without its log directory in the leader epochs', async () => {
-  const dir = join(temporaryFolder(), 'trimmed-0')
-  cpSync(join(root, 'trimmed-0'), dir, { recursive: true })
+  const dir = join(temporaryDir(), 'trimmed-0')
+  cpSync(join(logDir, 'trimmed-0'), dir, { recursive: true })
   expect((await readRecords(dir, ...remote)).records).toEqual(set.truth('trimmed-0'))
 })
 
 it('says that a bucket goes on after the end of an older log directory', async () => {
-  const dir = join(temporaryFolder(), 'orders-0')
-  cpSync(join(root, 'orders-0'), dir, { recursive: true })
+  const dir = join(temporaryDir(), 'orders-0')
+  cpSync(join(logDir, 'orders-0'), dir, { recursive: true })
   for (const name of readdirSync(dir)) if (/(515|590|600)\./.test(name)) rmSync(join(dir, name))
   const run = await readRecords(dir, ...remote)
   expect(run.records).toEqual(set.truth('orders-0').slice(0, 515))
@@ -122,7 +122,7 @@ it('says that a bucket goes on after the end of an older log directory', async (
 })
 
 it('reads the newest of two topics of one name, and names the other', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   new MadeBucket(dir, { valueBytes: 1, uploadedMs: 2 }).upload({ baseOffset: 0, batchCount: 1 })
   new MadeBucket(dir, { valueBytes: 1, uploadedMs: 1 }).upload({ baseOffset: 0, batchCount: 5 })
   const run = await runCommand(Read, [dir, '--count'])
@@ -132,11 +132,8 @@ it('reads the newest of two topics of one name, and names the other', async () =
 
 it("cuts the segments of Pinterest's uploader where they overlap", async () => {
   const cluster = new TieredSet('aiven-cluster')
-  const dir = join(temporaryFolder(), 'overlap-0')
-  const [plain, other] = [
-    join(temporaryFolder(), 'overlap-0'),
-    join(temporaryFolder(), 'overlap-0'),
-  ]
+  const dir = join(temporaryDir(), 'overlap-0')
+  const [plain, other] = [join(temporaryDir(), 'overlap-0'), join(temporaryDir(), 'overlap-0')]
   const from = [cluster.path('broker-1/overlap-0'), '--remote', cluster.bucket]
   await runCommand(Copy, [...from, plain])
   await runCommand(Copy, [...from, other, '--config', 'internal.segment.bytes=5000'])
@@ -182,7 +179,7 @@ it('names the objects that nothing needs', async () => {
 
 it('refuses buckets and archives wherever a command writes', async () => {
   const archive = join(FIXTURES, 'tiered/aiven-plain.tar.gz')
-  const orders = join(root, 'orders-0')
+  const orders = join(logDir, 'orders-0')
   const runs = [
     await runCommand(Recover, [archive]),
     await runCommand(Recover, ['s3://bucket/data']),
@@ -199,7 +196,7 @@ it('refuses buckets and archives wherever a command writes', async () => {
       stderr: expect.stringContaining('never writes to buckets or archives') as string,
     })
   }
-  expect(await runCommand(Serve, [root, ...remote])).toMatchObject({
+  expect(await runCommand(Serve, [logDir, ...remote])).toMatchObject({
     exitStatus: 2,
     stderr: expect.stringContaining('--read-only') as string,
   })
@@ -207,7 +204,7 @@ it('refuses buckets and archives wherever a command writes', async () => {
 })
 
 it.each(['backup.tar.zst', 'backup.7z'])('says that %s has to be unpacked', async (name) => {
-  const archive = join(temporaryFolder(), name)
+  const archive = join(temporaryDir(), name)
   writeFileSync(archive, '')
   for (const path of [archive, join(archive, 'orders-0')]) {
     const { stderr, exitStatus } = await runCommand(Read, [path])

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { memoized } from '../../../src/base/collections/memoized.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { readRecords, type TIERED_SETS, TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
 
@@ -147,7 +147,7 @@ it('says that retention may have taken the oldest segments, and refuses a locati
     exitStatus: 3,
     stderr: expect.stringContaining('this is not its bucket') as string,
   })
-  const empty = await readRecords(set.path('broker-1/orders-0'), '--remote', temporaryFolder())
+  const empty = await readRecords(set.path('broker-1/orders-0'), '--remote', temporaryDir())
   expect(empty).toMatchObject({
     exitStatus: 1,
     stderr: expect.stringContaining('holds no objects of tiered storage') as string,

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Offsets from '../../../src/commands/offsets.ts'
 import Read from '../../../src/commands/read.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { part } from '../../support/part.ts'
 import { MadeBucket } from '../../support/remote/made-bucket.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
@@ -10,7 +10,7 @@ import { readRecords, TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const MIB = 1024 * 1024
-const buckets = temporaryFolder()
+const buckets = temporaryDir()
 const s3 = await startS3Server(buckets)
 
 async function read(

@@ -9,7 +9,7 @@ import { LIST_OFFSETS_REQUEST } from '../../../src/protocol/messages/list-offset
 import { LIST_OFFSETS_RESPONSE } from '../../../src/protocol/messages/list-offsets-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import { ISOLATIONS, TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { runBin } from '../../support/run-bin.ts'
@@ -31,7 +31,7 @@ async function served(
   argv: readonly string[],
   work: (port: number) => Promise<void>,
 ): Promise<CommandRun> {
-  const ready = join(temporaryFolder(), 'ready')
+  const ready = join(temporaryDir(), 'ready')
   const running = runCommand(Serve, [
     ...argv,
     '--read-only',

@@ -7,7 +7,7 @@ import Offsets from '../../../src/commands/offsets.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { EXHAUSTIVE, isTaken } from '../../support/part.ts'
 import { RCLONE, startRclone } from '../../support/remote/rclone.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
@@ -59,9 +59,9 @@ describe.each(TIERED_SETS)('%s', (name) => {
     of = set,
     isolations: readonly Isolation[] = SOME_ISOLATIONS,
   ): Promise<void> {
-    for (const [root, partitions] of of.roots) {
+    for (const [logDir, partitions] of of.roots) {
       for (const isolation of isolations) {
-        const run = await readRecords(root, ...flags, ...set.keyFlags, '--isolation', isolation)
+        const run = await readRecords(logDir, ...flags, ...set.keyFlags, '--isolation', isolation)
         expect(run.exitStatus, run.stderr).toBe(0)
         for (const each of partitions) expectSame(run.of(each), set.truth(each, isolation), each)
       }
@@ -102,12 +102,12 @@ describe.each(TIERED_SETS)('%s', (name) => {
   inTurn(1)(
     'gives the committed records from an offset in the middle of each partition',
     async () => {
-      for (const [root, partitions] of set.roots) {
+      for (const [logDir, partitions] of set.roots) {
         for (const partition of partitions) {
           const truth = set.truth(partition, 'read_committed')
           const rest = truth.slice(truth.length >> 1)
           const from = ['--offset', String(rest[0]?.offset), '--isolation', 'read_committed']
-          const run = await readRecords(join(root, partition), ...remote, ...from)
+          const run = await readRecords(join(logDir, partition), ...remote, ...from)
           expectSame(run.records, rest, partition)
           expect(run.stderr).toBe('')
         }
@@ -135,12 +135,12 @@ describe.each(TIERED_SETS)('%s', (name) => {
 
   inTurn(3)('answers for offsets and times as Kafka did', async () => {
     const answers = JSON.parse(readFileSync(set.path('truth/list-offsets.json'), 'utf8')) as Answers
-    const [[root = '', partitions = []] = []] = set.roots
+    const [[logDir = '', partitions = []] = []] = set.roots
     for (const partition of partitions) {
       const { earliest, latest, latestReadCommitted, byTime = [] } = answers[partition] ?? {}
       for (const { asked, offset } of byTime.filter((_, i) => i % 3 === 1)) {
         const run = await runCommand(Offsets, [
-          join(root, partition),
+          join(logDir, partition),
           ...remote,
           '--json',
           '--timestamp',
@@ -168,10 +168,10 @@ describe.each(TIERED_SETS)('%s', (name) => {
   })
 
   inTurn(4)('is restored by copy to plain partitions', async () => {
-    const [[root = '', partitions = []] = []] = set.roots
-    const copy = join(temporaryFolder(), 'copy')
+    const [[logDir = '', partitions = []] = []] = set.roots
+    const copy = join(temporaryDir(), 'copy')
     const copied = await runCommand(Copy, [
-      ...partitions.map((each) => join(root, each)),
+      ...partitions.map((each) => join(logDir, each)),
       copy,
       ...remote,
     ])

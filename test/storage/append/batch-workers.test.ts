@@ -8,7 +8,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
@@ -17,7 +17,7 @@ afterAll(() => thread.close())
 
 function openLog(config: Record<string, string> = {}): Log {
   const now = (): bigint => NOW
-  return Log.open(join(temporaryFolder(), 'orders-0'), { config, now })
+  return Log.open(join(temporaryDir(), 'orders-0'), { config, now })
 }
 
 function batch(
@@ -163,7 +163,7 @@ it('the late answer of a thread that was given up is not taken for the next batc
 it('topics take turns, and the batches of each keep their order', async () => {
   const log = openLog()
   const appends = ['crowd', 'crowd', 'crowd', 'crowd', 'other'].map((topic) =>
-    log.appendPrepared(batch('gzip', [topic]), {}, thread.until(undefined, topic)),
+    log.appendPrepared(batch('gzip', [topic]), {}, thread.forClient(undefined, topic)),
   )
   const offsets = (await Promise.all(appends)).map(({ firstOffset }) => firstOffset)
   expect(offsets).toEqual([0n, 1n, 3n, 4n, 2n])

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { BatchBuilder, batchAt, RecordBatch } from '../../../src/index.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
-import { summaryOf } from '../../../src/records/record-summary.ts'
+import { recordSummaryOf } from '../../../src/records/record-summary.ts'
 import { type LeaderAppendParams, planLeaderAppend } from '../../../src/storage/append/plan.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
 
@@ -127,7 +127,7 @@ test('the summary of a damaged batch is what its records say', async () => {
           isConsecutive: read.every(({ offset }, index) => offset === BigInt(index)),
         }
       })
-      expect(attempt(() => summaryOf(batch, {}))).toEqual(expected)
+      expect(attempt(() => recordSummaryOf(batch, {}))).toEqual(expected)
     }),
     { numRuns: 1000 },
   )

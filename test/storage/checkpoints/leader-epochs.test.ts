@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { LeaderEpochs } from '../../../src/storage/checkpoints/leader-epochs.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 type Pairs = readonly (readonly [epoch: number, startOffset: bigint])[]
 
@@ -159,7 +159,7 @@ test('epochForOffset, earliest and latest', () => {
 describe('the file', () => {
   let path: string
   beforeEach(() => {
-    path = join(temporaryFolder(), 'leader-epoch-checkpoint')
+    path = join(temporaryDir(), 'leader-epoch-checkpoint')
   })
   const content = (): string => fs.readFileSync(path, 'utf8')
 

@@ -31,7 +31,7 @@ import {
 } from '../../../src/storage/segments/txn-index.ts'
 import { dumpSections, fixtureFiles } from '../../support/fixture-files.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const sections = dumpSections()
 const at = (path: string): string => join(FIXTURES, path)
@@ -100,7 +100,7 @@ describe('producer snapshots', () => {
   }
 
   test('hold what the tool printed, and are written back byte for byte in the order of the map', () => {
-    const scratch = join(temporaryFolder(), 'snapshot')
+    const scratch = join(temporaryDir(), 'snapshot')
     let compared = 0
     for (const path of fixtureFiles(/\.snapshot$/)) {
       const bytes = readFileSync(at(path))
@@ -165,7 +165,7 @@ test('leader epochs are written back byte for byte', () => {
 })
 
 test('checkpoints of the root are written back byte for byte', () => {
-  const scratch = join(temporaryFolder(), 'checkpoint')
+  const scratch = join(temporaryDir(), 'checkpoint')
   const paths = fixtureFiles(/^broker-4\.1\.0\/[^/]*-offset-checkpoint$/)
   expect(paths.length).toBe(4)
   for (const path of paths) {
@@ -181,7 +181,7 @@ test('checkpoints of the root are written back byte for byte', () => {
 })
 
 test('partition.metadata is written back byte for byte', () => {
-  const scratch = join(temporaryFolder(), 'partition.metadata')
+  const scratch = join(temporaryDir(), 'partition.metadata')
   const paths = fixtureFiles(/partition\.metadata$/)
   expect(paths.length).toBeGreaterThan(10)
   for (const path of paths) {

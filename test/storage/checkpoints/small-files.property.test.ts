@@ -15,7 +15,7 @@ import { readPartitionMetadata } from '../../../src/storage/checkpoints/partitio
 import { readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { TransactionIndex } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const int64 = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
@@ -39,7 +39,7 @@ test('snapshots: read(write(x)) is x', async () => {
 })
 
 test('offset checkpoints and transaction indexes: read(write(x)) is x', async () => {
-  const folder = temporaryFolder()
+  const dir = temporaryDir()
   const partition = fc
     .tuple(fc.stringMatching(/^[a-zA-Z0-9._-]{1,20}$/), fc.nat(2 ** 31 - 1))
     .map(([topic, number]) => `${topic}-${number}`)
@@ -56,16 +56,12 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', async ()
       fc.uniqueArray(txn, { maxLength: 10, selector: ({ lastOffset }) => lastOffset }),
       (pairs, txns) => {
         run++
-        const checkpoint = join(folder, 'checkpoint')
+        const checkpoint = join(dir, 'checkpoint')
         writeOffsetCheckpoint(diskFileSystem, checkpoint, new Map(pairs))
         expect(readOffsetCheckpoint(diskFileSystem, checkpoint)).toEqual(new Map(pairs))
         const rising = txns.sort((a, b) => (a.lastOffset < b.lastOffset ? -1 : 1))
         const options = { baseOffset: 0n, writable: true }
-        const index = TransactionIndex.open(
-          diskFileSystem,
-          join(folder, `${run}.txnindex`),
-          options,
-        )
+        const index = TransactionIndex.open(diskFileSystem, join(dir, `${run}.txnindex`), options)
         for (const entry of rising) index.append(entry)
         expect([...index.abortedTxns()]).toEqual(rising)
         index.close()
@@ -76,7 +72,7 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', async ()
 })
 
 test('any bytes end with a value or a KafkatsError', async () => {
-  const path = join(temporaryFolder(), 'any')
+  const path = join(temporaryDir(), 'any')
   const readers = [
     () => [
       ...TransactionIndex.open(diskFileSystem, path, {

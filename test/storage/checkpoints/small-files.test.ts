@@ -27,11 +27,11 @@ import {
 } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 let path: string
 beforeEach(() => {
-  path = join(temporaryFolder(), 'file')
+  path = join(temporaryDir(), 'file')
 })
 
 describe('checkpoint files', () => {

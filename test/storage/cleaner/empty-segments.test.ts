@@ -5,13 +5,13 @@ import { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { LogSegment } from '../../../src/storage/segments/segment.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const ALL = { firstDirtyOffset: 0n, firstUncleanableOffset: 10n }
 
 function emptied(): Log {
   const config = { 'cleanup.policy': 'compact', 'segment.index.bytes': '12' }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config })
+  const log = Log.open(`${temporaryDir()}/orders-0`, { config })
   atEndOfTest(() => log.abandon())
   for (let i = 0; i < 10; i++) {
     const builder = new BatchBuilder()
@@ -26,7 +26,7 @@ function emptied(): Log {
 
 it('compaction reads no aborted transactions for empty segments', () => {
   const log = emptied()
-  using reads = vi.spyOn(AbortReader.prototype, 'givePart')
+  using reads = vi.spyOn(AbortReader.prototype, 'loadNextPart')
   runToCompletion(log.cleanInSteps(ALL))
   // For the map of keys, and for the segment with a batch.
   expect(reads).toHaveBeenCalledTimes(2)

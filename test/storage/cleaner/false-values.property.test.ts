@@ -11,7 +11,7 @@ import {
   LAST_OFFSET_DELTA_POSITION,
 } from '../../../src/records/layout.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const NOW = 1_800_000_000_000n
 const TIME = fc.constantFrom(NOW, NOW, NOW, -1n, -2n, 0n, MAX_INT64, -MAX_INT64 - 1n)
@@ -46,7 +46,7 @@ function logOf(batches: readonly Claims[], deleteRetentionMs = 0n): Log {
     'delete.retention.ms': String(deleteRetentionMs),
     'message.timestamp.after.max.ms': String(MAX_INT64),
   }
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), { config, now: () => NOW })
+  const log = Log.open(join(temporaryDir(), 'orders-0'), { config, now: () => NOW })
   for (const claims of batches) log.appendAsLeader(batchOf(claims))
   log.roll()
   return log

@@ -6,7 +6,7 @@ import type { Erasure } from '../../../src/storage/cleaner/erased-batches.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
 import { GAPPED_SEGMENTS, overlappingMoves } from '../../support/folders/gapped-log.ts'
 import { writeNumberedLog } from '../../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { part } from '../../support/part.ts'
 
 const LOG_END_OFFSET = 47n
@@ -27,7 +27,7 @@ const ALL_RECORDS: Erasure = {
 }
 
 const newLog = (): string =>
-  writeNumberedLog(join(temporaryFolder(), 'orders-0'), [...GAPPED_SEGMENTS, []])
+  writeNumberedLog(join(temporaryDir(), 'orders-0'), [...GAPPED_SEGMENTS, []])
 
 it.each([
   ['compaction', (log: Log) => compact(log, 100)],

@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const NOW = 1_800_000_000_000n
@@ -14,7 +14,7 @@ type Event = readonly [producerId: bigint, what: 'ABORT' | 'COMMIT' | 'ROLL' | '
 
 /** @returns the offsets of the records that stay */
 function compacted(events: readonly Event[], slotCount: number): bigint[] {
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), { config: CONFIG, now: () => NOW })
+  const log = Log.open(join(temporaryDir(), 'orders-0'), { config: CONFIG, now: () => NOW })
   const ends: Event[] = [
     [0n, 'COMMIT'],
     [1n, 'COMMIT'],

@@ -11,14 +11,14 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log, type KafkaVersion, parseKafkaVersion } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** `KAFKA_VERSION=4.4.0 npm run test:differential` asks the release itself. */
 
 const NOW = 1_767_225_600_000n
 
 function openLog(kafkaVersion: KafkaVersion): { readonly dir: string; readonly log: Log } {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const config = { 'cleanup.policy': 'compact', 'internal.segment.bytes': '100' }
   return {
     dir,
@@ -138,7 +138,7 @@ describe('dump --format kafka prints the lines of a release', () => {
 
   it('a blank after a producer without a batch, up to 4.2', async () => {
     const name = join('releases/1.1.1/t-txn-0', `${'107'.padStart(20, '0')}.snapshot`)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const bytes = readFileSync(join(FIXTURES, name))
     const entry = 10
     bytes.writeInt32BE(-1, entry + 10) // last sequence

@@ -19,7 +19,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const MAX_OPEN = 4
@@ -45,7 +45,7 @@ const STEP = fc.oneof(
 it('files behave as if each had its own descriptor, and few are open', async () => {
   await fc.assert(
     fc.property(fc.array(STEP, { minLength: 20, maxLength: 80 }), (steps) => {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       const pool = new DescriptorPool(diskFileSystem, MAX_OPEN)
       const files = Array.from({ length: 12 }, (_, i) => {
         const path = join(dir, `${i}`)
@@ -84,10 +84,10 @@ it('files behave as if each had its own descriptor, and few are open', async () 
 })
 
 it('a file that is being sent keeps its descriptor', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const pool = new DescriptorPool(diskFileSystem, MAX_OPEN)
   const sent = pool.open(join(dir, 'sent'), 'create')
-  const release = sent.hold?.()
+  const release = sent.pin?.()
   const { fd } = sent
   const others = Array.from({ length: 20 }, (_, i) => pool.open(join(dir, `${i}`), 'create'))
   for (const other of others) other.size()
@@ -101,7 +101,7 @@ it('a file that is being sent keeps its descriptor', () => {
 })
 
 it('another file at the path is refused, not written to', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const pool = new DescriptorPool(diskFileSystem, 1)
   const path = join(dir, 'a')
   const file = pool.open(path, 'create')
@@ -135,7 +135,7 @@ it('gives descriptors up if the system has none left for others', () => {
       })
     }
   }
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const pool = new DescriptorPool(new ScarceFileSystem(diskFileSystem), 100)
   const files = Array.from({ length: 9 }, (_, i) => pool.open(join(dir, `${i}`), 'create'))
   for (const file of files) expect(file.size()).toBe(0)
@@ -160,7 +160,7 @@ describe('a file that grows', () => {
       }
     }
     const pool = new DescriptorPool(new SlowDisk(diskFileSystem), MAX_OPEN)
-    const file = pool.open(join(temporaryFolder(), 'log'), 'create-new')
+    const file = pool.open(join(temporaryDir(), 'log'), 'create-new')
     const bytes = Buffer.alloc(20 * 1024 * 1024)
     return { file, write: () => file.write(bytes, 0) }
   }
@@ -184,7 +184,7 @@ describe('a file that grows', () => {
 
   it('does not hide that this has failed, although others need its descriptor', async () => {
     needLinux()
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     await onFailingDisk(dir, failing(/log$/), async () => {
       const pool = new DescriptorPool(diskFileSystem, 1, { earlySyncBytes: 3 })
       const file = pool.open(join(dir, 'log'), 'create-new')
@@ -212,10 +212,10 @@ describe('a large file that is removed', () => {
           file.close()
           return Promise.resolve()
         }
-        return Object.assign(file, { closeAside })
+        return Object.assign(file, { closeInBackground: closeAside })
       }
     }
-    const path = join(temporaryFolder(), 'large')
+    const path = join(temporaryDir(), 'large')
     writeFileSync(path, randomBytes(writtenBytes), { flush: true })
     truncateSync(path, 1e9)
     remove(new DescriptorPool(new Disk(diskFileSystem), MAX_OPEN), path)
@@ -248,10 +248,10 @@ it('files of a MiB are freed in the background while few wait for that', async (
         asideCount++
         return Promise.resolve(file.close())
       }
-      return Object.assign(file, { closeAside })
+      return Object.assign(file, { closeInBackground: closeAside })
     }
   }
-  const path = join(temporaryFolder(), 'segment')
+  const path = join(temporaryDir(), 'segment')
   const pool = new DescriptorPool(new Disk(diskFileSystem), 24)
   for (const expected of [3, 6]) {
     for (let i = 0; i < 5; i++) {
@@ -272,12 +272,13 @@ it('a file that is replaced aside is freed in the background', async () => {
         linksAtClose.push(fstatSync(file.fd).nlink)
         return Promise.resolve(file.close())
       }
-      return Object.assign(file, { closeAside })
+      return Object.assign(file, { closeInBackground: closeAside })
     }
   }
-  const path = join(temporaryFolder(), 'checkpoint')
+  const path = join(temporaryDir(), 'checkpoint')
   const pool = new DescriptorPool(new Disk(diskFileSystem), MAX_OPEN)
-  for (const text of ['old', 'new']) await pool.replaceAside(path, [Buffer.from(text)], () => true)
+  for (const text of ['old', 'new'])
+    await pool.replaceInBackground(path, [Buffer.from(text)], () => true)
   expect([readFileSync(path, 'utf8'), linksAtClose]).toEqual(['new', [0]])
 })
 
@@ -305,9 +306,9 @@ describe('many syncs', () => {
 
   /** Writes and syncs so many files, each with its directory. */
   function writeAll(pool: DescriptorPool, count: number): void {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     for (let i = 0; i < count; i++) {
-      pool.syncLater(() => {
+      pool.withDeferredSyncs(() => {
         const file = pool.open(join(dir, `${i}`), 'create-new')
         file.write(Buffer.from('text'), 0)
         file.sync()
@@ -327,9 +328,9 @@ describe('many syncs', () => {
     pool.syncDisk()
     expect(disk.synced.slice(length)).toEqual(['disk'])
     // A file that replaces another, and all that is not for later, is synced at once.
-    replaceFile(pool, join(temporaryFolder(), 'checkpoint'), Buffer.from('text'))
-    pool.syncLater(() =>
-      replaceFile(pool, join(temporaryFolder(), 'checkpoint'), Buffer.from('text')),
+    replaceFile(pool, join(temporaryDir(), 'checkpoint'), Buffer.from('text'))
+    pool.withDeferredSyncs(() =>
+      replaceFile(pool, join(temporaryDir(), 'checkpoint'), Buffer.from('text')),
     )
     expect(disk.synced.slice(length + 1).map((path) => basename(path))).toEqual([
       'checkpoint.tmp',
@@ -358,7 +359,7 @@ it('closes the files of a long log in turns, and stays within its descriptors me
     }
   }
   const openCount = (): number => closes.filter(({ mock }) => mock.calls.length === 0).length
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   writeFileSync(path, '')
   const pool = new DescriptorPool(new Watched(diskFileSystem), 700)
   const open = (length: number): OpenFile[] => Array.from({ length }, () => pool.open(path, 'read'))
@@ -375,7 +376,7 @@ it('closes the files of a long log in turns, and stays within its descriptors me
 })
 
 it('gives descriptors up for a file that is replaced aside', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   class Scarce extends ForwardingFileSystem {
     override open(path: string, mode: OpenMode): OpenFile {
       if (pool.openCount === 0) return super.open(path, mode)
@@ -384,7 +385,7 @@ it('gives descriptors up for a file that is replaced aside', async () => {
   }
   const pool: DescriptorPool = new DescriptorPool(new Scarce(diskFileSystem), 100)
   const file = pool.open(join(dir, 'log'), 'create')
-  await pool.replaceAside(join(dir, 'checkpoint'), [Buffer.from('new')], () => true)
+  await pool.replaceInBackground(join(dir, 'checkpoint'), [Buffer.from('new')], () => true)
   expect(readFileSync(join(dir, 'checkpoint'), 'utf8')).toBe('new')
   file.close()
 })

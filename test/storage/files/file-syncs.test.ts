@@ -3,17 +3,17 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { diskFileSystem, type OpenFile, syncAside } from '../../../src/storage/index.ts'
+import { diskFileSystem, type OpenFile, syncInBackground } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 beforeEach(needLinux)
 
 const ioError = (): Error => Object.assign(new Error('EIO'), { code: 'EIO' })
 
-function opened(dir = temporaryFolder()): OpenFile {
+function opened(dir = temporaryDir()): OpenFile {
   const file = diskFileSystem.open(join(dir, 'file'), 'create')
   atEndOfTest(() => file.close())
   return file
@@ -31,7 +31,7 @@ describe.each(['sync', 'syncAhead'] as const)('after a failed %s', (method) => {
   const sync = (file: OpenFile): Promise<void> => Promise.try(() => file[method]?.())
 
   async function afterPowerCut(failures: number, work: (dir: string) => Promise<void>) {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     fs.writeFileSync(join(dir, 'file'), 'old ')
     const cut = await onFailingDisk(dir, failing(/file$/, failures), () => work(dir))
     return fs.readFileSync(join(cut.dir, 'file'), 'utf8')
@@ -95,9 +95,9 @@ describe('while a sync runs in the background', () => {
 
   it('later ones wait for it, and share the next', async () => {
     const [begun, file] = [held(), opened()]
-    const first = [syncAside(file), syncAside(file)]
+    const first = [syncInBackground(file), syncInBackground(file)]
     file.write(Buffer.from('new'), 0)
-    const later = Promise.all([syncAside(file), syncAside(file)])
+    const later = Promise.all([syncInBackground(file), syncInBackground(file)])
     await nextTurn()
     expect(begun).toHaveLength(1)
     begun[0]?.end()
@@ -110,9 +110,9 @@ describe('while a sync runs in the background', () => {
 
   it('one that waits shares its failure', async () => {
     const [begun, file] = [held(), opened()]
-    const first = syncAside(file)
+    const first = syncInBackground(file)
     file.write(Buffer.from('new'), 0)
-    const outcomes = Promise.allSettled([first, syncAside(file)])
+    const outcomes = Promise.allSettled([first, syncInBackground(file)])
     begun[0]?.end(ioError())
     await nextTurn()
     begun[1]?.end()
@@ -133,7 +133,7 @@ describe('while a sync runs in the background', () => {
     })
     const used: number[] = []
     replace('fsyncSync', (fd: number) => used.push(fd))
-    const running = syncAside(file)
+    const running = syncInBackground(file)
     file.sync()
     expect(openBefore.map(Number).filter((fd) => fd !== file.fd)).toEqual(used)
     expect(used).toHaveLength(1)
@@ -145,7 +145,7 @@ describe('while a sync runs in the background', () => {
   it('the file may be closed', async () => {
     const [begun, file] = [held(), opened()]
     const { fd } = file
-    const running = syncAside(file)
+    const running = syncInBackground(file)
     file.close()
     expect(fs.fstatSync(fd).isFile()).toBe(true)
     begun[0]?.end()

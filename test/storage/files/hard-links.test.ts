@@ -21,13 +21,13 @@ import { UNSHARED_DRAFT_END, unsharedDraftPath } from '../../../src/storage/file
 import { diskFileSystem, Log, logFileName } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { numberedBatch, writeNumberedLog } from '../../support/folders/numbered-log.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { adopt } from '../../support/whole-steps.ts'
 
 const FIRST = logFileName(0n)
-const newPartition = (): string => join(temporaryFolder(), 't-0')
+const newPartition = (): string => join(temporaryDir(), 't-0')
 const batch = (at: number) => ({ at, times: [at] })
 
 /** The first segment has the offsets 0 to 4 and an aborted transaction. */
@@ -212,9 +212,9 @@ test('adopt with links leaves a damaged source as it is, and warns of no removal
   const warnings = processWarnings()
   const dir = damaged()
   const before = filesIn(dir)
-  const root = join(temporaryFolder(), 'new')
-  expect(() => adopt([dir], root, { link: true })).toThrow('nothing was changed')
-  expect(adopt([dir], root, { link: true, acceptLoss: true }).partitions).toMatchObject([
+  const logDir = join(temporaryDir(), 'new')
+  expect(() => adopt([dir], logDir, { link: true })).toThrow('nothing was changed')
+  expect(adopt([dir], logDir, { link: true, acceptLoss: true }).partitions).toMatchObject([
     { logEndOffset: 1n },
   ])
   expect(filesIn(dir)).toEqual(before)

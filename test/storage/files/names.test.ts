@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import {
-  asideName,
+  retiredDirName,
   isValidTopicName,
   kraftSnapshotFileName,
   logFileName,
   offsetIndexFileName,
   offsetOfFileName,
   parseFileName,
-  parsePartitionFolder,
-  partitionFolderName,
+  parsePartitionDir,
+  partitionDirName,
   snapshotFileName,
   timeIndexFileName,
   txnIndexFileName,
@@ -18,13 +18,13 @@ test.each(['orders', 'z'.repeat(249)])(
   'a directory that is put aside stays a partition: %s',
   (topic) => {
     for (const partition of [0, 12345]) {
-      const name = asideName(
-        partitionFolderName(topic, partition),
+      const name = retiredDirName(
+        partitionDirName(topic, partition),
         'AAAAAAAAQACAAAAAAAAAAQ',
         '-stray',
       )
       expect(name.length).toBeLessThanOrEqual(255)
-      const parsed = parsePartitionFolder(name)
+      const parsed = parsePartitionDir(name)
       expect(parsed).toMatchObject({ partition, suffix: '-stray' })
       expect(topic.startsWith(parsed?.topic ?? '?')).toBe(true)
     }
@@ -97,18 +97,18 @@ describe('partition directories', () => {
     [`__cluster_metadata-0`, { topic: '__cluster_metadata', partition: 0 }],
     ['a-2147483647', { topic: 'a', partition: 2147483647 }],
   ])('%s', (name, expected) => {
-    expect(parsePartitionFolder(name)).toEqual(expected)
+    expect(parsePartitionDir(name)).toEqual(expected)
   })
 
   test.each(['', 'orders', 'orders-', '-0', 'a-x', 'a-2147483648', 'a-delete', `a.${id}-delete`])(
     '%j is not one',
     (name) => {
-      expect(parsePartitionFolder(name)).toBeUndefined()
+      expect(parsePartitionDir(name)).toBeUndefined()
     },
   )
 
   test('name of a live replica', () => {
-    expect(partitionFolderName('a-b', 7)).toBe('a-b-7')
+    expect(partitionDirName('a-b', 7)).toBe('a-b-7')
   })
 })
 

@@ -4,11 +4,11 @@ import { expect, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OpeningFileSystem } from '../../../src/storage/files/opening-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** A directory with the file `a`, and the calls that reach the disk. */
 function watched(): { fs: OpeningFileSystem; dir: string; a: string; b: string; calls: string[] } {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   mkdirSync(dir)
   writeFileSync(join(dir, 'a'), 'one')
   const calls: string[] = []

@@ -7,7 +7,7 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OverlayFileSystem } from '../../../src/storage/files/overlay-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 import { needLinux } from '../../support/linux.ts'
 
@@ -72,9 +72,9 @@ function contents(fs: FileSystem, dir: string): Record<string, string> {
 it('behaves as the disk does, leaves the disk alone, and knows what would be different', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 14 }), (steps) => {
-      const root = temporaryFolder()
-      const real = join(root, 'real')
-      const below = join(root, 'below')
+      const logDir = temporaryDir()
+      const real = join(logDir, 'real')
+      const below = join(logDir, 'below')
       mkdirSync(real)
       for (const [i, each] of NAMES.slice(0, 3).entries()) {
         const bytes = Buffer.from(Array.from({ length: i * 6000 }, (_, at) => (at * 31 + i) & 255))
@@ -111,9 +111,9 @@ it('behaves as the disk does, leaves the disk alone, and knows what would be dif
 })
 
 it('is not made longer by writing nothing after the end', () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   for (const fs of [diskFileSystem, new OverlayFileSystem(diskFileSystem)]) {
-    const path = join(root, fs === diskFileSystem ? 'disk' : 'overlay')
+    const path = join(logDir, fs === diskFileSystem ? 'disk' : 'overlay')
     const file = fs.open(path, 'create')
     file.write(Buffer.alloc(0), 100)
     file.writev([Buffer.alloc(0)], 100)
@@ -127,7 +127,7 @@ function lengthOf(hex: string | undefined): number | undefined {
 }
 
 it('makes directories that are nowhere, and lists what is in them', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const overlay = new OverlayFileSystem(diskFileSystem)
   overlay.makeDirectory(join(dir, 'x', 'y'))
   overlay.open(join(dir, 'x', 'y', 'file'), 'create').close()
@@ -140,7 +140,7 @@ it('makes directories that are nowhere, and lists what is in them', () => {
 })
 
 it('preallocates without space, and refuses to write to a file opened for reading', () => {
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   writeFileSync(path, 'abc')
   const overlay = new OverlayFileSystem(diskFileSystem)
   const file = overlay.open(path, 'read-write')
@@ -165,7 +165,7 @@ it.each([['mkfifo'], ['ln', '-s', 'nowhere']])(
   'keeps nothing of what %s has made and a file replaces',
   (command, ...argv) => {
     needLinux()
-    const path = join(temporaryFolder(), 'a')
+    const path = join(temporaryDir(), 'a')
     execFileSync(command, [...argv, path])
     const overlay = new OverlayFileSystem(diskFileSystem)
     overlay.remove(path)

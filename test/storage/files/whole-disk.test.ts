@@ -6,14 +6,14 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const EXT4 = 0xef53
 const host = { release: '', type: 0 }
 
 function isTrusted(): boolean {
-  const disk = diskFileSystem.openDisk?.(temporaryFolder())
+  const disk = diskFileSystem.openDisk?.(temporaryDir())
   disk?.close()
   return disk !== undefined
 }
@@ -60,9 +60,9 @@ describe('a sync of the whole disk', () => {
   })
 
   it('reaches the system, and holds only the paths of its own disk', () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const disk = diskFileSystem.openDisk?.(dir)
-    expect([dir, '/proc', join(dir, 'missing')].map((path) => disk?.holds?.(path))).toEqual([
+    expect([dir, '/proc', join(dir, 'missing')].map((path) => disk?.contains?.(path))).toEqual([
       true,
       false,
       false,
@@ -76,7 +76,7 @@ describe('a sync of the whole disk', () => {
     vi.spyOn(linuxCalls() ?? expect.unreachable(), 'syncfs').mockReturnValue(
       -os.constants.errno.EIO,
     )
-    const disk = diskFileSystem.openDisk?.(temporaryFolder())
+    const disk = diskFileSystem.openDisk?.(temporaryDir())
     expect(() => disk?.sync()).toThrow(StorageIoError)
     disk?.close()
   })

@@ -10,19 +10,19 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
 import { performance } from '../../../src/base/platform/timers.ts'
 import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { EXHAUSTIVE } from '../../support/part.ts'
 
 const KIB = 1024
 
 async function started(slotCount: number): Promise<WriterThread> {
   const thread = new WriterThread(slotCount)
-  for (thread.noteWrite(1000); !thread.takes(4 * KIB); thread.noteWrite(1000)) await sleep(5)
+  for (thread.noteWrite(1000); !thread.shouldTake(4 * KIB); thread.noteWrite(1000)) await sleep(5)
   return thread
 }
 
 function opened(flags = 'w+'): { path: string; fd: number } {
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   closeSync(openSync(path, 'w'))
   const fd = openSync(path, flags)
   onTestFinished(() => closeSync(fd))
@@ -75,11 +75,11 @@ it('tells of a write that fails, and of a file that cannot be held', async () =>
 it('leaves little and tiny writes to the event loop', async () => {
   const quiet = new WriterThread(4)
   for (let i = 0; i < 100; i++) {
-    expect(quiet.takes(16 * KIB)).toBe(false)
+    expect(quiet.shouldTake(16 * KIB)).toBe(false)
     await nextTurn()
   }
   const busy = await started(4)
-  expect(busy.takes(4 * KIB - 1)).toBe(false)
+  expect(busy.shouldTake(4 * KIB - 1)).toBe(false)
 })
 
 describe('a crowd of producers with small batches', () => {
@@ -89,12 +89,12 @@ describe('a crowd of producers with small batches', () => {
     let now = 0
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
     onTestFinished(() => clock.mockRestore())
-    while (!thread.takes(1024 * KIB)) await sleep(5)
+    while (!thread.shouldTake(1024 * KIB)) await sleep(5)
     now += 200
     return { thread, pass: (ms) => void (now += ms) }
   }
   const isTaken = (thread: WriterThread): boolean =>
-    Array.from({ length: 10 }, () => thread.takes(16 * KIB)).includes(true)
+    Array.from({ length: 10 }, () => thread.shouldTake(16 * KIB)).includes(true)
 
   it('is written by the event loop, except for a while after a write has waited', async () => {
     const { thread, pass } = await crowded()
@@ -119,8 +119,8 @@ describe('a crowd of producers with small batches', () => {
   })
 
   it('stays with the thread during a slow write of that, and after it', async () => {
-    const slow = join(temporaryFolder(), 'slow.mjs')
-    const gate = join(temporaryFolder(), 'gate')
+    const slow = join(temporaryDir(), 'slow.mjs')
+    const gate = join(temporaryDir(), 'gate')
     // The real thread, whose writes take 30 ms once the gate is there.
     writeFileSync(
       slow,
@@ -154,7 +154,7 @@ it('writes a batch that is larger than its memory, and others between its pieces
   const thread = await started(4)
   const { path, fd } = opened()
   const [small, large] = [randomBytes(4 * KIB), randomBytes(9000 * KIB)]
-  expect(thread.takes(large.length)).toBe(true)
+  expect(thread.shouldTake(large.length)).toBe(true)
   const order: string[] = []
   const holdFor = (name: string) => () => (order.push(name), { fd, release: () => undefined })
   const jobs = [
@@ -173,7 +173,7 @@ it('writes a batch that is larger than its memory, and others between its pieces
 it('accepts a large batch while it starts, and gives it back if that is too early', async () => {
   const thread = new WriterThread(4)
   const bytes = Buffer.alloc(16 * KIB * KIB)
-  expect(thread.takes(bytes.length)).toBe(true)
+  expect(thread.shouldTake(bytes.length)).toBe(true)
   const { fd } = opened()
   const job = thread.write(bytes, 0, () => ({ fd, release: () => undefined }))
   await Promise.all([job.done, once(process, 'worker')])
@@ -186,7 +186,7 @@ it('leaves writes to the event loop if the system has no thread, and does not as
   onTestFinished(() => entry.mockRestore())
   const thread = new WriterThread(4)
   thread.noteWrite(1000)
-  expect([thread.takes(4 * KIB), thread.takes(4 * KIB)]).toEqual([false, false])
+  expect([thread.shouldTake(4 * KIB), thread.shouldTake(4 * KIB)]).toEqual([false, false])
   expect(entry).toHaveBeenCalledOnce()
 })
 
@@ -201,7 +201,7 @@ it('gives its writes back if the thread dies', async () => {
   const jobs = [0, 1, 2, 3].map((i) => thread.write(Buffer.alloc(4 * KIB), i * 4 * KIB, hold))
   await Promise.all([ended, thread.room, ...jobs.map(({ done }) => done)])
   expect(jobs.slice(2).map((job) => job.stop())).toEqual(['not begun', 'not begun'])
-  expect([held, thread.takes(4 * KIB)]).toEqual([0, false])
+  expect([held, thread.shouldTake(4 * KIB)]).toEqual([0, false])
 })
 
 it('has room after a piece of each large batch, and not only after all', async () => {

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { isZero, usedSlots } from '../../../src/storage/files/zeros.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const SIZE = 600_000
-const path = join(temporaryFolder(), 'index')
+const path = join(temporaryDir(), 'index')
 
 function usedOf(bytes: Buffer, slots: number, entryBytes: number): number {
   writeFileSync(path, bytes)

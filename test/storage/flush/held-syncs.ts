@@ -32,7 +32,7 @@ export class HeldSyncs extends ForwardingFileSystem {
     super.syncDirectory(dir)
   }
 
-  override syncDirectoryAside(dir: string): Promise<void> {
+  override syncDirectoryInBackground(dir: string): Promise<void> {
     return this.#hold(() => super.syncDirectory(dir))
   }
 
@@ -64,7 +64,7 @@ export function batch(index: number): Buffer {
 }
 
 export const CONFIG = { 'segment.ms': '15', 'segment.index.bytes': '120' }
-export const OPTIONS: LogOptions = { config: CONFIG, rootIsLocked: true, now: () => 5000n }
+export const OPTIONS: LogOptions = { config: CONFIG, isLogDirLocked: true, now: () => 5000n }
 
 /** A broker's log on a disk in memory. */
 export function heldLog(

@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import type { WriteJob, WriteOutcome, Writer } from '../../../src/storage/files/writer.ts'
+import type { WriteJob, WriteOutcome, BackgroundWriter } from '../../../src/storage/files/writer.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { batch, DIR, OPTIONS, produce } from './held-syncs.ts'
@@ -14,7 +14,7 @@ import { batch, DIR, OPTIONS, produce } from './held-syncs.ts'
 const FILE = `${DIR}/00000000000000000000.log`
 
 /** A disk in memory with a thread that writes when the test says so. */
-class HeldWrites extends ForwardingFileSystem implements Writer {
+class HeldWrites extends ForwardingFileSystem implements BackgroundWriter {
   readonly room = undefined
   /** Of `.log` files. */
   writesOnLoop = 0
@@ -32,7 +32,7 @@ class HeldWrites extends ForwardingFileSystem implements Writer {
     return Object.defineProperty(own, 'fd', { value: this.#files.push(file) - 1 })
   }
 
-  takes(): boolean {
+  shouldTake(): boolean {
     return this.isUsed
   }
 
@@ -44,7 +44,7 @@ class HeldWrites extends ForwardingFileSystem implements Writer {
     // The test decides.
   }
 
-  write(...[bytes, position, hold]: Parameters<Writer['write']>): WriteJob {
+  write(...[bytes, position, hold]: Parameters<BackgroundWriter['write']>): WriteJob {
     let outcome: WriteOutcome | undefined
     const write = (wanted: WriteOutcome): void => {
       if (outcome !== undefined) return

@@ -7,11 +7,11 @@ import { PartitionLockedError } from '../../../src/base/errors.ts'
 import {
   ensureNoBroker,
   hasLiveWriter,
-  rootLockState,
+  logDirLockState,
   type LockProbe,
 } from '../../../src/storage/locks/data-root-guard.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 function probe(locks: (inode: bigint) => string | undefined): LockProbe {
   const inode = (path: string): bigint => statSync(path, { bigint: true }).ino
@@ -20,8 +20,8 @@ function probe(locks: (inode: bigint) => string | undefined): LockProbe {
 
 let lockPath = ''
 
-function root(options: { readonly lock?: string; readonly marker?: boolean }): string {
-  const dir = temporaryFolder()
+function logDir(options: { readonly lock?: string; readonly marker?: boolean }): string {
+  const dir = temporaryDir()
   lockPath = join(dir, '.lock')
   if (options.lock !== undefined) writeFileSync(lockPath, options.lock)
   if (options.marker === true) writeFileSync(join(dir, '.kafka_cleanshutdown'), '{}')
@@ -37,13 +37,13 @@ const NO_LIST = probe(() => undefined)
 
 describe('the lock of a log directory', () => {
   test('is free if there is none', () => {
-    const dir = root({})
-    expect(rootLockState(diskFileSystem, dir, NO_LIST)).toBe('free')
+    const dir = logDir({})
+    expect(logDirLockState(diskFileSystem, dir, NO_LIST)).toBe('free')
   })
 
   test('is held if the system lists its inode', () => {
-    const dir = root({ lock: '', marker: true })
-    expect(rootLockState(diskFileSystem, dir, HELD)).toBe('held')
+    const dir = logDir({ lock: '', marker: true })
+    expect(logDirLockState(diskFileSystem, dir, HELD)).toBe('held')
     expect(() =>
       ensureNoBroker(diskFileSystem, dir, { probe: HELD, brokerIsStopped: true }),
     ).toThrow(PartitionLockedError)
@@ -56,9 +56,9 @@ describe('the lock of a log directory', () => {
       [true, NO_LIST, 'unknown'],
       [false, NO_LIST, 'unknown'],
     ] as const) {
-      expect(rootLockState(diskFileSystem, root({ lock: '', marker }), locks)).toBe(state)
+      expect(logDirLockState(diskFileSystem, logDir({ lock: '', marker }), locks)).toBe(state)
     }
-    const dir = root({ lock: '' })
+    const dir = logDir({ lock: '' })
     expect(() => ensureNoBroker(diskFileSystem, dir, { probe: NOT_HELD })).toThrow(
       /no process holds/,
     )
@@ -67,31 +67,31 @@ describe('the lock of a log directory', () => {
   })
 
   test('of kafkats names its writer', () => {
-    const dir = root({ lock: JSON.stringify({ pid: 1, host: 'x', startTime: '' }) })
-    expect(rootLockState(diskFileSystem, dir, NOT_HELD)).toBe('free')
+    const dir = logDir({ lock: JSON.stringify({ pid: 1, host: 'x', startTime: '' }) })
+    expect(logDirLockState(diskFileSystem, dir, NOT_HELD)).toBe('free')
   })
 })
 
 describe('a live writer', () => {
-  const lock = (owner: object, dir = temporaryFolder()): string => {
+  const lock = (owner: object, dir = temporaryDir()): string => {
     writeFileSync(join(dir, '.lock'), JSON.stringify({ startTime: '', ...owner }))
     return dir
   }
 
   test('is a process that a lock names and that runs, or may run elsewhere', () => {
     const live = (dir: string): boolean => hasLiveWriter(diskFileSystem, dir, undefined)
-    expect(live(temporaryFolder())).toBe(false)
+    expect(live(temporaryDir())).toBe(false)
     expect(live(lock({ pid: process.pid, host: hostname() }))).toBe(true)
     expect(live(lock({ pid: 2 ** 22 + 1, host: hostname() }))).toBe(false)
     expect(live(lock({ pid: 2 ** 22 + 1, host: 'elsewhere' }))).toBe(true)
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     writeFileSync(join(dir, '.lock'), '')
     expect(live(dir)).toBe(false)
   })
 
   test('is a broker that holds the lock of the root; a crashed one is none', () => {
-    const dir = root({ lock: '' })
-    const partition = temporaryFolder()
+    const dir = logDir({ lock: '' })
+    const partition = temporaryDir()
     expect(hasLiveWriter(diskFileSystem, partition, dir, HELD)).toBe(true)
     expect(hasLiveWriter(diskFileSystem, partition, dir, NOT_HELD)).toBe(false)
     expect(hasLiveWriter(diskFileSystem, partition, dir, NO_LIST)).toBe(false)
@@ -101,7 +101,7 @@ describe('a live writer', () => {
 test('where no OS lock shows that a broker is dead, serve says how to start', () => {
   const start = (): void => {
     try {
-      ensureNoBroker(diskFileSystem, root({ lock: '' }), { probe: NO_LIST })
+      ensureNoBroker(diskFileSystem, logDir({ lock: '' }), { probe: NO_LIST })
     } catch (error) {
       throw startError(error, { host: 'localhost', port: 9092 })
     }

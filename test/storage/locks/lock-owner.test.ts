@@ -7,12 +7,12 @@ import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import {
   diskFileSystem,
   hasLiveWriter,
-  lockDataRoot,
+  lockLogDir,
   PartitionLock,
   thisProcess,
 } from '../../../src/storage/index.ts'
 import { bundledScript } from '../../support/folders/bundled-script.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { imitateLocking, LOCKING_SYSTEMS } from './locking-systems.ts'
 
 const OTHER_CONTAINER = { pidNamespace: 'pid:[1]', startTime: '1' }
@@ -35,7 +35,7 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
   beforeEach(() => imitateLocking(system))
 
   test('a worker thread has its lock until it ends', async () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const worker = new Worker(await bundledScript('test/storage/locks/locking-worker.ts'), {
       workerData: { dir, system },
     })
@@ -50,7 +50,7 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
   })
 
   test('the copy of a locked directory has no writer', () => {
-    const [dir, copy] = [temporaryFolder(), temporaryFolder()]
+    const [dir, copy] = [temporaryDir(), temporaryDir()]
     acquire(dir)
     cpSync(dir, copy, { recursive: true })
     expect(hasLiveWriter(diskFileSystem, copy, undefined)).toBe(false)
@@ -59,7 +59,7 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
   })
 
   test('a container with the same host name is kept out, until a free OS lock shows the end', () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const lock = acquire(dir)
     expect(readFileSync(join(dir, '.lock'), 'utf8')).toContain('"pidNamespace":"pid:[')
     changeOwner(dir, OTHER_CONTAINER)
@@ -71,7 +71,7 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
   })
 
   test('a writer that only names its process keeps others out', () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const { pid, host, startTime } = thisProcess()
     writeFileSync(join(dir, '.lock'), JSON.stringify({ pid, host, startTime }))
     expect(() => acquire(dir)).toThrow('open for writing')
@@ -83,7 +83,7 @@ test.each([
   ['another mount', { file: { device: '0', inode: '0', fd: 0, isLocked: true } }],
 ])('a free OS lock on NFS says nothing of a writer on %s', (_, fields) => {
   onTestFinished(imitateLocking('NFS'))
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const lock = acquire(dir)
   changeOwner(dir, fields)
   lock.release()
@@ -98,9 +98,9 @@ test.each([
   ['a broker is running', 'writer', { startTime: '1' }],
   ['a broker is running', 'broker', {}],
 ] as const)('a locked log directory is refused with "%s" for a %s', (message, role, fields) => {
-  const root = temporaryFolder()
-  const lock = lockDataRoot(diskFileSystem, root, {}, role)
+  const logDir = temporaryDir()
+  const lock = lockLogDir(diskFileSystem, logDir, {}, role)
   onTestFinished(() => lock.release())
-  changeOwner(root, fields)
-  expect(() => lockDataRoot(diskFileSystem, root, {})).toThrow(message)
+  changeOwner(logDir, fields)
+  expect(() => lockLogDir(diskFileSystem, logDir, {})).toThrow(message)
 })

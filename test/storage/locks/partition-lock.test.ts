@@ -9,13 +9,13 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { isOwnerAlive, type LockOwner } from '../../../src/storage/locks/lock-owner.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const DIR = '/data/orders-0'
 const owner = (pid: number): LockOwner => ({ pid, host: 'here', startTime: '1' })
 
-function folder(): FaultFileSystem {
+function dir(): FaultFileSystem {
   const fs = new FaultFileSystem()
   fs.makeDirectory(DIR)
   return fs
@@ -23,7 +23,7 @@ function folder(): FaultFileSystem {
 
 describe('on a real disk', () => {
   test('this process keeps itself out, until it releases or abandons', () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const lock = PartitionLock.acquire(diskFileSystem, dir)
     expect(lock.tookOver).toBe(false)
     expect(() => PartitionLock.acquire(diskFileSystem, dir)).toThrow(PartitionLockedError)
@@ -41,14 +41,14 @@ describe('on a real disk', () => {
     const ended = { pid: spawnSync(process.execPath, ['-v']).pid, host: hostname(), startTime: '1' }
     const later = { pid: process.pid, host: hostname(), startTime: '1' }
     for (const dead of [ended, later]) {
-      const dir = temporaryFolder()
+      const dir = temporaryDir()
       PartitionLock.acquire(diskFileSystem, dir, { owner: dead })
       expect(PartitionLock.acquire(diskFileSystem, dir).tookOver).toBe(true)
     }
   })
 
   test('of a process on another machine is not taken over', () => {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     PartitionLock.acquire(diskFileSystem, dir, {
       owner: { pid: process.pid, host: 'elsewhere', startTime: '' },
     })
@@ -62,7 +62,7 @@ test.each([
   ['not a lock', '[1]'],
   ['without a host', '{"pid":1,"startTime":"1"}'],
 ])('a lock that is %s has no owner', (_what, text) => {
-  const fs = folder()
+  const fs = dir()
   const file = fs.open(`${DIR}/.lock`, 'create')
   file.write(Buffer.from(text), 0)
   file.close()
@@ -72,7 +72,7 @@ test.each([
 
 describe('a power loss while a dead lock is taken over', () => {
   test('leaves at every moment a sign that the log was not closed', () => {
-    const fs = folder()
+    const fs = dir()
     PartitionLock.acquire(fs, DIR, { owner: owner(1) })
     let moments = 0
     const look = (): void => {
@@ -93,7 +93,7 @@ describe('a power loss while a dead lock is taken over', () => {
   })
 
   test('a lock that is by now the lock of another writer is left alone', () => {
-    const fs = folder()
+    const fs = dir()
     const first = PartitionLock.acquire(fs, DIR, { owner: owner(1) })
     const second = PartitionLock.acquire(fs, DIR, { owner: owner(2), isAlive: () => false })
     first.release()
@@ -106,7 +106,7 @@ describe('a power loss while a dead lock is taken over', () => {
   })
 
   test('a lock that another process took over meanwhile is put back', () => {
-    const fs = folder()
+    const fs = dir()
     PartitionLock.acquire(fs, DIR, { owner: owner(1) })
     // While process 3 asks for the second time whether 1 is alive, process 2 takes the dead lock over.
     let asks = 0
@@ -125,10 +125,10 @@ describe('a power loss while a dead lock is taken over', () => {
   })
 
   test('a lock that could not be created excludes no one', () => {
-    const operations = folder()
+    const operations = dir()
     PartitionLock.acquire(operations, DIR, { owner: owner(1) })
     for (let n = 2; n <= operations.operations; n++) {
-      const fs = folder()
+      const fs = dir()
       fs.failWhen((_operation, at) => at === n)
       expect(() => PartitionLock.acquire(fs, DIR, { owner: owner(1) })).toThrow(StorageIoError)
       fs.failWhen(undefined)
@@ -163,7 +163,7 @@ test.each([
 ] as const)(
   'serve says to remove a lock only if its owner may be dead: %s %j',
   (alive, startTime, hint) => {
-    const fs = folder()
+    const fs = dir()
     PartitionLock.acquire(fs, DIR, { owner: { ...owner(1), startTime } })
     let shown: unknown
     try {

@@ -13,7 +13,7 @@ import {
   isPosixLocked,
   tryPosixLock,
 } from '../../../src/storage/locks/posix-lock.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const MODULE = fileURLToPath(new URL('../../../src/storage/locks/posix-lock.ts', import.meta.url))
 
@@ -38,7 +38,7 @@ async function otherProcess(path: string): Promise<{ said: string; end: () => Pr
 }
 
 test('one process has the lock, and another gets it when the first is gone', async () => {
-  const path = join(temporaryFolder(), '.lock')
+  const path = join(temporaryDir(), '.lock')
   writeFileSync(path, '')
   const other = await otherProcess(path)
   expect(other.said).toBe('acquired')
@@ -50,10 +50,10 @@ test('one process has the lock, and another gets it when the first is gone', asy
 })
 
 test('a writer keeps a broker out of the log directory, and is kept out by one', async () => {
-  const root = temporaryFolder()
-  writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
-  const lockPath = join(root, '.lock')
-  const writer = PartitionWriter.open(join(root, 'orders-0'))
+  const logDir = temporaryDir()
+  writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
+  const lockPath = join(logDir, '.lock')
+  const writer = PartitionWriter.open(join(logDir, 'orders-0'))
   // The close of this descriptor would end a lock of the process.
   readFileSync(lockPath)
   const refused = await otherProcess(lockPath)
@@ -63,10 +63,10 @@ test('a writer keeps a broker out of the log directory, and is kept out by one',
 
   writeFileSync(lockPath, '')
   const broker = await otherProcess(lockPath)
-  expect(() => PartitionWriter.open(join(root, 'orders-0'))).toThrow(PartitionLockedError)
+  expect(() => PartitionWriter.open(join(logDir, 'orders-0'))).toThrow(PartitionLockedError)
   await broker.end()
   // a dead broker left its file and no clean marker: that the lock can be taken shows it is dead
-  const open = (): PartitionWriter => PartitionWriter.open(join(root, 'orders-0'))
+  const open = (): PartitionWriter => PartitionWriter.open(join(logDir, 'orders-0'))
   open().close({ flush: true })
 })
 
@@ -74,7 +74,7 @@ test.each([
   ['another host', { host: 'elsewhere' }],
   ['another container with the same name', { startTime: '1' }],
 ])('the OS lock shows whether a writer in %s lives', (_, other) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const path = join(dir, '.lock')
   const open = (): void => PartitionWriter.open(dir).close({ flush: true })
   const writer = PartitionWriter.open(dir)
@@ -91,14 +91,14 @@ test.each([
 })
 
 test('a free OS lock says nothing about a writer that took none', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   PartitionWriter.open(dir).close({ flush: true })
   writeFileSync(join(dir, '.lock'), JSON.stringify({ pid: 1, host: 'elsewhere', startTime: '1' }))
   expect(() => PartitionWriter.open(dir)).toThrow('on elsewhere')
 })
 
 test('only one process replaces a dead lock, and no broker gets the old file', () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const path = join(dir, '.lock')
   const rival = openSync(path, 'w+')
   const broker = openSync(path, 'r+')

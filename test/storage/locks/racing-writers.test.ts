@@ -5,8 +5,8 @@ import { PartitionLockedError } from '../../../src/base/errors.ts'
 import { openRecordLog } from '../../../src/operations/record-log/open.ts'
 import { diskFileSystem, type FileSystem, PartitionWriter } from '../../../src/storage/index.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
-import { lockDataRoot } from '../../../src/storage/locks/root-lock.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { lockLogDir } from '../../../src/storage/locks/root-lock.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { part } from '../../support/part.ts'
 
 /** The disk, on which something else happens before each call. */
@@ -33,7 +33,7 @@ function unlessLocked<Lock>(take: () => Lock): Lock | undefined {
 
 const LOCKS = {
   partition: (fs: FileSystem, dir: string) => PartitionLock.acquire(fs, dir),
-  'log directory': (fs: FileSystem, dir: string) => lockDataRoot(fs, dir, {}),
+  'log directory': (fs: FileSystem, dir: string) => lockLogDir(fs, dir, {}),
 }
 
 test.each([
@@ -45,11 +45,11 @@ test.each([
   "wherever a rival takes and releases the lock of a %s, the error is the lock's; dead lock: %s",
   (kind, isDead) => {
     const take = LOCKS[kind]
-    const folder = temporaryFolder()
+    const directory = temporaryDir()
     let hasCome = true
     for (let comes = 0; hasCome; comes++) {
       for (let leaves = comes, hasLeft = true; hasLeft; leaves++) {
-        const dir = join(folder, `${comes}-${leaves}`)
+        const dir = join(directory, `${comes}-${leaves}`)
         mkdirSync(dir)
         if (isDead) writeFileSync(join(dir, '.lock'), '')
         let rival: { release(): void } | undefined
@@ -74,7 +74,7 @@ test.each([
 )
 
 test('a directory that is missing is not taken for a race', () => {
-  expect(() => PartitionLock.acquire(diskFileSystem, join(temporaryFolder(), 'gone'))).toThrow(
+  expect(() => PartitionLock.acquire(diskFileSystem, join(temporaryDir(), 'gone'))).toThrow(
     'ENOENT',
   )
 })
@@ -89,7 +89,7 @@ test.each([
 ] as const)(
   "openLog in a %s gets the lock's error or the log, wherever a rival %s",
   async (kind, deed) => {
-    const template = temporaryFolder()
+    const template = temporaryDir()
     if (kind === 'log directory') writeFileSync(join(template, '.kafka_cleanshutdown'), '')
     const first = await openRecordLog(join(template, 't-0'), { config: { 'segment.bytes': 100 } })
     for (const value of 'abc') await first.append({ key: 'k', value })
@@ -97,7 +97,7 @@ test.each([
 
     /** @returns how many calls the opening has made */
     async function race(at: number): Promise<number> {
-      const dir = join(temporaryFolder(), 't-0')
+      const dir = join(temporaryDir(), 't-0')
       cpSync(template, dirname(dir), { recursive: true })
       let rival = deed === 'closes' ? PartitionWriter.open(dir) : undefined
       let calls = 0
@@ -130,7 +130,7 @@ test.each([
 
 test('a second opening in one process says so, and does not advise to stop it', () => {
   for (const take of Object.values(LOCKS)) {
-    const dir = temporaryFolder()
+    const dir = temporaryDir()
     const lock = take(diskFileSystem, dir)
     expect(() => take(diskFileSystem, dir)).toThrow(
       expect.objectContaining({

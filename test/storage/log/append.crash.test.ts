@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Log, LogAppend } from '../../../src/storage/index.ts'
-import type { AppendOutcome } from '../../../src/storage/log/append.ts'
+import type { LogAppendOutcome } from '../../../src/storage/log/append.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'
 import { openAfterHoles } from '../../support/open-after-holes.ts'
 
@@ -40,7 +40,7 @@ function valuesOf(log: Log): string[] {
   return values
 }
 
-const errorsOf = (outcomes: readonly AppendOutcome[]): (string | undefined)[] =>
+const errorsOf = (outcomes: readonly LogAppendOutcome[]): (string | undefined)[] =>
   outcomes.map((outcome) => ('error' in outcome ? outcome.error.code : undefined))
 
 test('a write that fails half-way keeps none of what it held, and the log continues', () => {

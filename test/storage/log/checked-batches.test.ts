@@ -22,7 +22,7 @@ import {
 import { logFileName } from '../../../src/storage/files/names.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const BATCH_BYTES = 100
 
@@ -40,7 +40,7 @@ function opened(dir: string, options: LogOptions = { readOnly: true }): Log {
 
 /** Segments at 0, 4 and 8, each of four batches. */
 function writer(config = {}): Log {
-  const log = opened(join(temporaryFolder(), 't-0'), {
+  const log = opened(join(temporaryDir(), 't-0'), {
     config: { 'retention.ms': '-1', ...config },
   })
   for (let n = 0; n < 12; n++) {
@@ -187,7 +187,7 @@ test.each([1n, 99n])(
 
 test('the snapshot and the index from before a truncation prove nothing after a power cut', () => {
   const dir = closed({ 'index.interval.bytes': '0' })
-  const killed = join(temporaryFolder(), 't-0')
+  const killed = join(temporaryDir(), 't-0')
   const log = opened(dir, { config: { 'segment.index.bytes': '64' } })
   cpSync(dir, killed, { recursive: true })
   log.close()
@@ -260,7 +260,7 @@ describe('a walk ends without an error', () => {
   })
 
   test('in a log whose offsets have gaps', () => {
-    const log = opened(join(temporaryFolder(), 't-0'), {})
+    const log = opened(join(temporaryDir(), 't-0'), {})
     const offsets = [3, 5, 6, 20, 22, 40]
     for (const offset of offsets) {
       if (offset === 20) log.roll(10n)

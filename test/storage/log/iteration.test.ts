@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder, Log } from '../../../src/index.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** The last two are larger than the scanner's buffer. */
 const VALUES = [...Array<number>(40).fill(5000), 1_200_000, 1_200_000].map((bytes, n) =>
@@ -11,7 +11,7 @@ const VALUES = [...Array<number>(40).fill(5000), 1_200_000, 1_200_000].map((byte
 )
 
 function logOf(compressionType: (typeof COMPRESSION_TYPES)[number]) {
-  const log = Log.open(join(temporaryFolder(), 't-0'), {
+  const log = Log.open(join(temporaryDir(), 't-0'), {
     config: { 'max.message.bytes': '2000000' },
   })
   atEndOfTest(() => log.close())

@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const START = 1_800_000_000_000n
@@ -63,7 +63,7 @@ interface Case {
 }
 
 function outcomeOf({ steps, lost, cut, logStart, stride }: Case, isPrepared: boolean): object {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   let log = play(dir, steps)
   if (lost !== 'nothing') {
     log.close()
@@ -110,13 +110,13 @@ const BATCH: Step = { kind: 'batch', producerId: 0n, time: 0n, count: 1 }
 const ROLL: Step = { ...BATCH, kind: 'roll' }
 
 it('a long truncation leaves a whole log after each step, also to who finds it after a crash', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = play(dir, [...new Array<Step>(8).fill(BATCH), ROLL, BATCH, ROLL, BATCH, ROLL, BATCH])
   const ends = new Set<bigint>()
   const steps = log.approachTruncation(1n, () => true, SHORT)
   while (steps.next().done !== true) {
     ends.add(log.logEndOffset)
-    const copy = join(temporaryFolder(), 'orders-0')
+    const copy = join(temporaryDir(), 'orders-0')
     cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('lock') })
     const found = Log.open(copy, OPTIONS)
     for (const { logEndOffset, producerState } of [log, found]) {
@@ -131,7 +131,7 @@ it('a long truncation leaves a whole log after each step, also to who finds it a
 
 it('a long truncation ends where it is when it is not wanted any more', () => {
   const log = play(
-    join(temporaryFolder(), 'orders-0'),
+    join(temporaryDir(), 'orders-0'),
     new Array<Step[]>(6).fill([ROLL, BATCH]).flat(),
   )
   runToCompletion(log.approachTruncation(1n, () => log.logEndOffset > 4n, SHORT))
@@ -142,7 +142,7 @@ it('a long truncation ends where it is when it is not wanted any more', () => {
 it('a stop at which all producers have expired does not hide an open transaction', () => {
   const old = { ...BATCH, time: -2n * 86_400_000n }
   const marker: Step = { ...old, kind: 'marker' }
-  const log = play(join(temporaryFolder(), 'orders-0'), [old, marker, ROLL, marker, ROLL, BATCH])
+  const log = play(join(temporaryDir(), 'orders-0'), [old, marker, ROLL, marker, ROLL, BATCH])
   runToCompletion(log.approachTruncation(1n, () => true, SHORT))
   expect(log.producerState.isEmpty).toBe(true)
   log.truncateTo(1n)
@@ -160,7 +160,7 @@ it.each([0n, 1n])(
 )
 
 it('a preparation that retention disturbs begins again', () => {
-  const log = play(join(temporaryFolder(), 'orders-0'), [BATCH, ROLL, BATCH, BATCH, BATCH])
+  const log = play(join(temporaryDir(), 'orders-0'), [BATCH, ROLL, BATCH, BATCH, BATCH])
   const steps = log.approachTruncation(3n, () => true)
   expect(steps.next().done).toBe(false)
   log.deleteRecords(1n)
@@ -175,7 +175,7 @@ it.each([-1n, 1n])(
   'what lies below the log start goes in steps before a cut to %s, and no deleted record returns',
   (offset) => {
     const log = play(
-      join(temporaryFolder(), 'orders-0'),
+      join(temporaryDir(), 'orders-0'),
       new Array<Step[]>(20).fill([ROLL, BATCH]).flat(),
     )
     log.deleteRecords(19n)
@@ -193,7 +193,7 @@ it.each([-1n, 1n])(
 
 it('a cut below the log start leaves a leader epoch after each step', () => {
   const log = play(
-    join(temporaryFolder(), 'orders-0'),
+    join(temporaryDir(), 'orders-0'),
     new Array<Step[]>(8).fill([ROLL, BATCH]).flat(),
   )
   log.deleteRecords(5n)

@@ -8,7 +8,7 @@ import {
   StorageIoError,
 } from '../../../src/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
@@ -20,7 +20,7 @@ function opened(...how: Parameters<typeof Log.open>): Log {
 }
 
 function withOpenTransaction(): Log {
-  const log = opened(`${temporaryFolder()}/orders-0`)
+  const log = opened(`${temporaryDir()}/orders-0`)
   const builder = new BatchBuilder({ ...PRODUCER, baseSequence: 0, isTransactional: true })
   builder.append(1n, { key: null, value: null })
   log.appendAsLeader(builder.build() ?? expect.fail('no batch'))

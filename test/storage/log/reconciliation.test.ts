@@ -4,13 +4,13 @@ import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { followerTruncation } from '../../../src/storage/log/replica-reconciliation.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { divergingEpoch } from './diverging-epoch.ts'
 
 const NOW = 1767225600000n
 
-function open(name: string, root: string): Log {
-  return Log.open(join(root, name, 'orders-0'), { now: () => NOW, highWatermark: 'manual' })
+function open(name: string, logDir: string): Log {
+  return Log.open(join(logDir, name, 'orders-0'), { now: () => NOW, highWatermark: 'manual' })
 }
 
 function produce(leader: Log, leaderEpoch: number, ...values: string[]): void {
@@ -60,8 +60,8 @@ function contents(log: Log): Record<string, string> {
 }
 
 test('a leader that failed with uncommitted records drops them and catches up: three directories alike', () => {
-  const root = temporaryFolder()
-  const [a, b, c] = ['a', 'b', 'c'].map((name) => open(name, root)) as [Log, Log, Log]
+  const logDir = temporaryDir()
+  const [a, b, c] = ['a', 'b', 'c'].map((name) => open(name, logDir)) as [Log, Log, Log]
 
   produce(a, 0, 'one', 'two', 'three')
   catchUp(b, a, 0)
@@ -98,8 +98,8 @@ test('a leader that failed with uncommitted records drops them and catches up: t
 })
 
 test('a follower that knows epochs the leader never had goes back step by step', () => {
-  const root = temporaryFolder()
-  const [leader, follower] = [open('leader', root), open('follower', root)]
+  const logDir = temporaryDir()
+  const [leader, follower] = [open('leader', logDir), open('follower', logDir)]
   produce(leader, 1, 'a', 'b')
   catchUp(follower, leader, 1)
   produce(leader, 5, 'c', 'd')

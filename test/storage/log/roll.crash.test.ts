@@ -6,7 +6,7 @@ it.each(['false', 'true'])(
   'an empty log keeps its end wherever its roll is cut short, with preallocate=%s',
   (preallocate) => {
     const fs = new FaultFileSystem()
-    const options = { config: { preallocate, 'segment.bytes': '8192' }, rootIsLocked: true }
+    const options = { config: { preallocate, 'segment.bytes': '8192' }, isLogDirLocked: true }
     const log = Log.open('/orders-0', { ...options, fs, logStartOffset: 3n })
     const disks: FaultFileSystem[] = []
     fs.onOperation = () => disks.push(fs.processDeath())

@@ -15,8 +15,8 @@ import {
 } from '../../../src/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { folderState } from '../../support/folders/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/folders/state.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const CHECKPOINT = 'log-start-offset-checkpoint'
 const configOf = () => ({})
@@ -40,13 +40,13 @@ function offsetsIn(dir: string, options: LogOptions = {}): number[] {
 }
 
 function inLogDirectory(): string {
-  const root = temporaryFolder()
-  LogManager.open(root, { configOf }).close()
-  return join(root, 'jobs-0')
+  const logDir = temporaryDir()
+  LogManager.open(logDir, { configOf }).close()
+  return join(logDir, 'jobs-0')
 }
 
 test('a log begins where openLog or Kafka has deleted', async () => {
-  const dir = join(temporaryFolder(), 'jobs-0')
+  const dir = join(temporaryDir(), 'jobs-0')
   const writer = await openLog(dir)
   for (let i = 0; i < 5; i++) await writer.append({ value: `job ${i}` })
   await writer.deleteRecords({ beforeOffset: 3 })
@@ -60,7 +60,7 @@ test('a log begins where openLog or Kafka has deleted', async () => {
 })
 
 describe.each([
-  ['by itself', () => join(temporaryFolder(), 'jobs-0')],
+  ['by itself', () => join(temporaryDir(), 'jobs-0')],
   ['in a log directory', inLogDirectory],
 ])('a partition %s', (_, newDir) => {
   test('keeps the start of deleteRecords after a crash, also for openLog', async () => {
@@ -95,11 +95,11 @@ describe.each([
 
   test('stores nothing if deleteRecords is refused or has no effect', () => {
     const log = append(Log.open(newDir()), 5)
-    const before = folderState(dirname(log.dir))
+    const before = dirState(dirname(log.dir))
     expect(() => log.deleteRecords(6n)).toThrow('above the high watermark')
     expect(() => log.deleteRecords(3 as never)).toThrow(InvalidArgumentError)
     expect(log.deleteRecords(0n)).toBe(false)
-    expect(folderState(dirname(log.dir))).toEqual(before)
+    expect(dirState(dirname(log.dir))).toEqual(before)
     log.truncateTo(0n)
     log.close()
     expect(existsSync(join(log.dir, 'kafkats-checkpoint'))).toBe(false)
@@ -116,7 +116,7 @@ test('deleteRecords changes no checkpoint of a log directory that another writer
 })
 
 test('the log of a manager stores its start at once, and a new log of that name does not get it', () => {
-  const logs = LogManager.open(temporaryFolder(), { configOf })
+  const logs = LogManager.open(temporaryDir(), { configOf })
   atEndOfTest(() => logs.close())
   const jobs = { topic: 'jobs', partition: 0 }
   const log = append(logs.create(jobs, randomUuid()).log, 5)
@@ -137,20 +137,20 @@ describe('a stored start beyond the end', () => {
 
   test.each([true, false])('of a log with records is refused, with readOnly: %s', (readOnly) => {
     const dir = withStart(2)
-    const before = folderState(dir)
+    const before = dirState(dir)
     expect(() => Log.open(dir, { readOnly })).toThrow(LossNotAcceptedError)
     expect(() => Log.open(dir, { readOnly })).toThrow('the log start 100 lies beyond the end')
-    expect(folderState(dir)).toEqual(before)
+    expect(dirState(dir)).toEqual(before)
     expect(offsetsIn(dir, { readOnly, logStartOffset: 0n })).toEqual([0, 1])
     expect(offsetsIn(dir, { readOnly, acceptLoss: true })).toEqual([])
   })
 
   test('keeps the log of a manager offline', () => {
-    const root = dirname(withStart(2))
-    const logs = LogManager.open(root, { configOf })
+    const logDir = dirname(withStart(2))
+    const logs = LogManager.open(logDir, { configOf })
     logs.close()
     expect(logs.offline.get('jobs-0')?.error).toBeInstanceOf(LossNotAcceptedError)
-    expect(readFileSync(join(root, CHECKPOINT), 'utf8')).toContain('jobs 0 100')
+    expect(readFileSync(join(logDir, CHECKPOINT), 'utf8')).toContain('jobs 0 100')
   })
 
   test('of an empty log is where it begins', () => {
@@ -164,7 +164,7 @@ test.each<[string, (log: Log) => unknown]>([
   ['before', (log) => log.deleteRecords(3n) && log.truncateTo(3n)],
   ['after', (log) => log.truncateTo(3n) && log.deleteRecords(3n)],
 ])('a log opens whose start was moved into a batch %s that batch was truncated', (_, change) => {
-  const logs = LogManager.open(temporaryFolder(), { configOf })
+  const logs = LogManager.open(temporaryDir(), { configOf })
   const log = append(logs.create({ topic: 'jobs', partition: 0 }, randomUuid()).log, 2)
   const builder = new BatchBuilder()
   for (const at of [1n, 2n]) builder.append(at, { value: null })

@@ -29,7 +29,7 @@ it('opening looks up the oldest open transaction, so that closing trims that ind
 
 /** Returns the steps of the recovery of a log whose segments have a batch each. */
 function recoveryOf(segments: number): ReturnType<typeof Log.openInSteps> {
-  const options = { fs: new FaultFileSystem(), rootIsLocked: true }
+  const options = { fs: new FaultFileSystem(), isLogDirLocked: true }
   const log = Log.open('/orders-0', options)
   for (let i = 0; i < segments; i++) {
     const builder = new BatchBuilder({})

@@ -13,7 +13,7 @@ function open(fs: FaultFileSystem): Log {
     fs,
     config,
     now: () => NOW,
-    rootIsLocked: true,
+    isLogDirLocked: true,
     cleanShutdown: false,
     recoveryPoint: 2n,
   })
@@ -66,7 +66,7 @@ it.each([0n, 3n])(
     const options = {
       config,
       now: () => NOW,
-      rootIsLocked: true,
+      isLogDirLocked: true,
       cleanShutdown: false,
       recoveryPoint,
     }

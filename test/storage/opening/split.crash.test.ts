@@ -10,7 +10,7 @@ const OFFSETS = [0, 1, 2 ** 31 + 1, 2 ** 31 + 2, 2 ** 33, 2 ** 33 + 1]
 
 function opened(fs: FaultFileSystem): { offsets: number[]; segmentCount: number } {
   const config = { 'segment.index.bytes': '120' }
-  const log = Log.open(DIR, { fs, config, rootIsLocked: true, cleanShutdown: false })
+  const log = Log.open(DIR, { fs, config, isLogDirLocked: true, cleanShutdown: false })
   const offsets = Array.from(log.batches(), ({ baseOffset }) => Number(baseOffset))
   const segmentCount = log.segments.length
   log.close()

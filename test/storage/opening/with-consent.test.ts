@@ -18,8 +18,8 @@ import {
 } from '../../../src/storage/files/names.ts'
 import { permitFor } from '../../../src/storage/opening/consent.ts'
 import { NO_EVIDENCE, Trial } from '../../../src/storage/opening/trial.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 function batchOf(value: Buffer): Buffer {
   const builder = new BatchBuilder()
@@ -36,7 +36,7 @@ function overwrite(path: string, position: number, bytes: readonly number[]): vo
 
 /** Two segments of five batches, each of 100 bytes. */
 function written(config = {}): Log {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { config: { 'segment.index.bytes': '1024', ...config } })
   for (let i = 0; i < 10; i++) {
     if (i === 5) log.roll()
@@ -70,11 +70,11 @@ function endAfterOpening(...parameters: Parameters<typeof Log.open>): bigint {
 
 test.each([undefined, false])('acceptLoss: %s refuses, and changes nothing', (acceptLoss) => {
   const [dir, onLoss] = [crashed('damaged'), vi.fn()]
-  const before = folderBytes(dir)
+  const before = dirBytes(dir)
   const open = (): Log => Log.open(dir, { acceptLoss, onLoss })
   expect(open).toThrow(LossNotAcceptedError)
   expect(open).toThrow('would remove valid records that follow damage: 8 of orders-0')
-  expect(folderBytes(dir)).toEqual(before)
+  expect(dirBytes(dir)).toEqual(before)
   expect(onLoss).not.toHaveBeenCalled()
   expect(endAfterOpening(dir, { readOnly: true })).toBe(10n)
 })
@@ -92,7 +92,7 @@ test('a torn last batch and records below the log start are no loss', () => {
 
 describe('a writable load', () => {
   const logsOf = (dir: string) =>
-    Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log'))
+    Object.entries(dirBytes(dir)).filter(([name]) => name.endsWith('.log'))
   const tried = (dir: string) => {
     const trial = new Trial(diskFileSystem, { endCheck: 'whole' })
     Log.load(dir, { ...trial }).abandon()
@@ -101,9 +101,9 @@ describe('a writable load', () => {
 
   test('needs a permit', () => {
     const dir = closed()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     expect(() => Log.load(dir, { acceptLoss: true } as never)).toThrow('without a permit')
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
   })
 
   test('gets none for valid records without consent', () => {
@@ -135,9 +135,9 @@ describe.each([
     if (isRolled) log.roll()
     log.close()
     overwrite(join(log.dir, logFileName(5n)), position, [0x55])
-    const before = folderBytes(log.dir)
+    const before = dirBytes(log.dir)
     expect(() => Log.open(log.dir)).toThrow(LossNotAcceptedError)
-    expect(folderBytes(log.dir)).toEqual(before)
+    expect(dirBytes(log.dir)).toEqual(before)
     return log.dir
   }
 
@@ -160,7 +160,7 @@ describe.each([
 test.each([true, false])(
   'a last batch that has moved up is refused after a writer has died with the log, lock left: %s',
   (isLocked) => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     const log = Log.open(closed(), { config: { 'segment.index.bytes': '1024' } })
     cpSync(log.dir, dir, { recursive: true })
     log.close()
@@ -180,11 +180,11 @@ test.each(['crashed', 'closed'])('a log manager leaves a log offline that was %s
     LogManager.open(dirname(dir), { configOf }).close()
     overwrite(join(dir, logFileName(5n)), 108, [0x01])
   }
-  const before = folderBytes(dir)
+  const before = dirBytes(dir)
   const refusing = LogManager.open(dirname(dir), { configOf })
   expect(refusing.offline.get('orders-0')?.error).toBeInstanceOf(LossNotAcceptedError)
   refusing.close()
-  expect(folderBytes(dir)).toEqual(before)
+  expect(dirBytes(dir)).toEqual(before)
   const accepting = LogManager.open(dirname(dir), { configOf, acceptLoss: true })
   expect(accepting.logs.get('orders-0')?.log.logEndOffset).toBe(state === 'crashed' ? 1n : 6n)
   accepting.close()
@@ -200,9 +200,9 @@ describe('a log that has lost its end', () => {
   ])('with %s is refused until that is accepted', (_, harm) => {
     const dir = closed()
     harm(dir)
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     expect(() => Log.open(dir)).toThrow(LossNotAcceptedError)
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
     const end = endAfterOpening(dir, { acceptLoss: true })
     expect(endAfterOpening(dir)).toBe(end)
   })
@@ -230,7 +230,7 @@ test.each([
   ['closed', 0.1],
   ['not closed', 1.1],
 ])('opening a log that was %s checks at most %d times its bytes', (state, share) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir)
   for (let i = 0; i < 4000; i++) log.appendAsLeader(batchOf(Buffer.alloc(1000)))
   if (state === 'closed') log.close()

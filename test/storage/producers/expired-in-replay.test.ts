@@ -9,13 +9,13 @@ import {
 } from '../../../src/records/layout.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { MANY_PRODUCERS } from '../../../src/storage/producers/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const NOW = 1_000_000_000n
 const COUNT = MANY_PRODUCERS + 10_000
 
 /** One batch of each producer. All have expired but the first two, of which one has an open transaction. */
-function folder(): string {
+function directory(): string {
   const [recent, open, old] = [NOW, 1n, 1n].map((timestamp, i) => {
     const producer = { producerId: 0n, producerEpoch: 0, baseSequence: 0 }
     const builder = new BatchBuilder({ ...producer, isTransactional: i === 1 })
@@ -30,14 +30,14 @@ function folder(): string {
     batch.writeUInt32BE(i, PRODUCER_ID_POSITION + 4)
     batch.writeUInt32BE(crc32c(batch.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
   }
-  const dir = `${temporaryFolder()}/orders-0`
+  const dir = `${temporaryDir()}/orders-0`
   mkdirSync(dir)
   writeFileSync(`${dir}/00000000000000000000.log`, bytes)
   return dir
 }
 
 it('a replay and a recovery drop expired producers once there are many', () => {
-  const dir = folder()
+  const dir = directory()
   for (const readOnly of [true, false]) {
     const log = Log.open(dir, { readOnly, now: () => NOW })
     const { producerState } = log

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { ProducerState } from '../../../src/storage/producers/state.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const stepOf = fc.tuple(fc.constantFrom(1n, 2n, 3n), fc.constantFrom('batch', 'COMMIT', 'ABORT'))
 
@@ -16,7 +16,7 @@ it('a read-only replay finds the open transactions, and notes none that has ende
   onTestFinished(() => completeTxn.mockRestore())
   await fc.assert(
     fc.property(fc.array(stepOf, { minLength: 10, maxLength: 30 }), (steps) => {
-      const dir = `${temporaryFolder()}/orders-0`
+      const dir = `${temporaryDir()}/orders-0`
       const written = Log.open(dir)
       const sequences = new Map<bigint, number>()
       const timestamp = BigInt(Date.now())

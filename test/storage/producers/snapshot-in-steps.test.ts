@@ -9,7 +9,7 @@ import {
   readSnapshotInSteps,
 } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const ENTRIES = Array.from({ length: 50_000 }, (_, i) => ({
   ...{ producerId: BigInt(i), producerEpoch: 0, lastSequence: i, lastOffset: BigInt(i) },
@@ -20,7 +20,7 @@ function read(bytes: Buffer): {
   readonly pauses: number
   readonly entries: ProducerSnapshotEntry[]
 } {
-  const path = join(temporaryFolder(), 'a.snapshot')
+  const path = join(temporaryDir(), 'a.snapshot')
   writeFileSync(path, bytes)
   const steps = readSnapshotInSteps(diskFileSystem, path)
   for (let pauses = 0; ; pauses++) {

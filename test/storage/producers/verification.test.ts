@@ -8,7 +8,7 @@ import {
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const PRODUCER_ID = 7n
 
@@ -16,7 +16,7 @@ let now = 1_000n
 let log: Log
 beforeEach(() => {
   now = 1_000n
-  log = Log.open(join(temporaryFolder(), 'orders-0'), {
+  log = Log.open(join(temporaryDir(), 'orders-0'), {
     now: () => now,
     producerIdExpirationMs: 100n,
   })

@@ -14,7 +14,7 @@ import { LogCleanerManager } from '../../../src/storage/root/log-cleaner-manager
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { StartupState } from '../../../src/storage/root/startup-state.ts'
 import { WaitingLogs } from '../../../src/storage/root/waiting-logs.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const RECOVERY = 'recovery-point-offset-checkpoint'
@@ -55,9 +55,9 @@ function opened(config: ConfigProperties = {}): {
   logs: LogManager
   fs: CountedSyncs
 } {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const fs = new CountedSyncs(diskFileSystem)
-  return { root, fs, logs: LogManager.open(root, { fs, configOf: () => config }) }
+  return { root: logDir, fs, logs: LogManager.open(logDir, { fs, configOf: () => config }) }
 }
 
 function append(log: Log): void {
@@ -69,7 +69,7 @@ function append(log: Log): void {
 const orders = { topic: 'orders', partition: 0 }
 
 it('checkpoints that are written from time to time wait for the disk in other threads', async () => {
-  const { root, logs, fs } = opened()
+  const { root: logDir, logs, fs } = opened()
   const { log } = logs.create(orders, TOPIC_ID)
   append(log)
   log.flush()
@@ -77,13 +77,13 @@ it('checkpoints that are written from time to time wait for the disk in other th
   await Promise.all([logs.checkpointAsync(), logs.checkpointHighWatermarksAsync()])
   expect(fs.count).toBe(before)
   for (const name of [RECOVERY, WATERMARKS]) {
-    expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 1\n')
+    expect(readFileSync(join(logDir, name), 'utf8')).toBe('0\n1\norders 0 1\n')
   }
   logs.close()
 })
 
 it('what is written at once takes the place of a checkpoint that waits for the disk', async () => {
-  const { root, logs } = opened()
+  const { root: logDir, logs } = opened()
   append(logs.create(orders, TOPIC_ID).log)
   await logs.checkpointHighWatermarksAsync()
   const written = Promise.all([logs.checkpointAsync(), logs.checkpointHighWatermarksAsync()])
@@ -92,15 +92,15 @@ it('what is written at once takes the place of a checkpoint that waits for the d
   logs.delete([orders])
   logs.create(orders, TOPIC_ID)
   const expected = '0\n0\n'
-  expect(readFileSync(join(root, WATERMARKS), 'utf8')).toBe(expected)
+  expect(readFileSync(join(logDir, WATERMARKS), 'utf8')).toBe(expected)
   await written
-  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe(expected)
+  expect(readFileSync(join(logDir, RECOVERY), 'utf8')).toBe(expected)
   const late = logs.checkpointAsync()
   logs.close()
-  const closed = readFileSync(join(root, RECOVERY), 'utf8')
+  const closed = readFileSync(join(logDir, RECOVERY), 'utf8')
   await late
-  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe(closed)
-  expect(readdirSync(root).filter((name) => name.endsWith('.tmp'))).toEqual([])
+  expect(readFileSync(join(logDir, RECOVERY), 'utf8')).toBe(closed)
+  expect(readdirSync(logDir).filter((name) => name.endsWith('.tmp'))).toEqual([])
 })
 
 it('a compaction waits for the disk in another thread', async () => {
@@ -115,7 +115,7 @@ it('a compaction waits for the disk in another thread', async () => {
 })
 
 it("a compaction may write the cleaner's checkpoint at once while that is written aside", async () => {
-  const { root, logs, fs } = opened({ 'cleanup.policy': 'compact' })
+  const { root: logDir, logs, fs } = opened({ 'cleanup.policy': 'compact' })
   const { log } = logs.create(orders, TOPIC_ID)
   for (let i = 0; i < 5; i++) append(log)
   log.roll()
@@ -124,12 +124,12 @@ it("a compaction may write the cleaner's checkpoint at once while that is writte
     if (synced === `${name}.tmp`) runToCompletion(logs.cleanDirtyInSteps())
   }
   await logs.checkpointAsync()
-  expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 5\n')
+  expect(readFileSync(join(logDir, name), 'utf8')).toBe('0\n1\norders 0 5\n')
   logs.close()
 })
 
 it('reads and writes the offsets of many logs in several turns', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const fs = new DescriptorPool(diskFileSystem, 100)
   let read = 0
   const log = {
@@ -139,8 +139,8 @@ it('reads and writes the offsets of many logs in several turns', async () => {
   } as Log
   const logs = new Map(Array.from({ length: 2000 }, (_, i) => [`orders-${i}`, { log }]))
   const checkpoints = new Checkpoints({
-    ...{ fs, root, logs, waiting: new WaitingLogs(), offline: new Map() },
-    startup: new StartupState(fs, root, { configOf: () => ({}) }),
+    ...{ fs, logDir, logs, waiting: new WaitingLogs(), offline: new Map() },
+    startup: new StartupState(fs, logDir, { configOf: () => ({}) }),
     cleaner: new LogCleanerManager(
       new Map(),
       new Map(),
@@ -148,19 +148,19 @@ it('reads and writes the offsets of many logs in several turns', async () => {
       () => [].values() as Steps<void>,
     ),
   })
-  const written = checkpoints.writeHighWatermarksAside()
+  const written = checkpoints.writeHighWatermarksInBackground()
   await Promise.resolve()
   expect(read).toBe(500)
   // The file will name it, so another of its name has to wait for the next one.
   logs.delete('orders-0')
   expect(checkpoints.mayName('orders-0')).toBe(true)
-  const size = (): number => fs.stat(join(root, `${WATERMARKS}.tmp`))?.size ?? 0
+  const size = (): number => fs.stat(join(logDir, `${WATERMARKS}.tmp`))?.size ?? 0
   while (size() === 0) await nextTurn()
   const firstSize = size()
   await written
   const lines = Array.from({ length: 2000 }, (_, i) => `orders ${i} ${i}\n`)
   const expected = `0\n2000\n${lines.join('')}`
-  expect(readFileSync(join(root, WATERMARKS), 'utf8')).toBe(expected)
+  expect(readFileSync(join(logDir, WATERMARKS), 'utf8')).toBe(expected)
   expect(firstSize).toBeLessThan(expected.length / 2)
 })
 
@@ -177,8 +177,8 @@ it('a compaction pauses between many logs that are not compacted', () => {
 })
 
 it('recovery points are written early when snapshots have had 250,000 producers', async () => {
-  const root = temporaryFolder()
-  const logs = LogManager.open(root, { configOf: () => ({}), backgroundSync: true })
+  const logDir = temporaryDir()
+  const logs = LogManager.open(logDir, { configOf: () => ({}), backgroundSync: true })
   const { log } = logs.create(orders, TOPIC_ID)
   for (let producerId = 0n; producerId < 10_000n; producerId++) {
     const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
@@ -192,7 +192,7 @@ it('recovery points are written early when snapshots have had 250,000 producers'
     await log.pending
     // It waits behind the other.
     await logs.checkpointHighWatermarksAsync()
-    noted.add(readFileSync(join(root, RECOVERY), 'utf8'))
+    noted.add(readFileSync(join(logDir, RECOVERY), 'utf8'))
   }
   expect([...noted]).toEqual(['0\n0\n', '0\n1\norders 0 10025\n', '0\n1\norders 0 10050\n'])
   logs.close()
@@ -203,10 +203,10 @@ it.each([
   { isPrepared: false, isKilled: false },
   { isPrepared: true, isKilled: true },
 ])('a truncation reaches the recovery points before the next roll: %o', async (how) => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const fs = new CountedSyncs(diskFileSystem)
   const open = (): LogManager =>
-    LogManager.open(root, { fs, configOf: () => ({}), backgroundSync: true })
+    LogManager.open(logDir, { fs, configOf: () => ({}), backgroundSync: true })
   let logs = open()
   let { log } = logs.create(orders, TOPIC_ID)
   for (let i = 0; i < 5; i++) append(log)
@@ -225,18 +225,18 @@ it.each([
     await log.prepareAppend(full)
     expect(fs.count).toBe(0)
   } else log.roll()
-  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe('0\n1\norders 0 2\n')
+  expect(readFileSync(join(logDir, RECOVERY), 'utf8')).toBe('0\n1\norders 0 2\n')
   expect(log.prepareAppend(full)).toBeUndefined()
   logs.close()
 })
 
 it('writes again for a compaction if a write that failed took the place of its own', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const disk = new CountedSyncs(diskFileSystem)
   const fs = new DescriptorPool(disk, 100)
   const checkpoints = new Checkpoints({
-    ...{ fs, root, logs: new Map(), waiting: new WaitingLogs(), offline: new Map() },
-    startup: new StartupState(fs, root, { configOf: () => ({}) }),
+    ...{ fs, logDir, logs: new Map(), waiting: new WaitingLogs(), offline: new Map() },
+    startup: new StartupState(fs, logDir, { configOf: () => ({}) }),
     cleaner: new LogCleanerManager(
       new Map(),
       new Map(),
@@ -246,10 +246,10 @@ it('writes again for a compaction if a write that failed took the place of its o
   })
   disk.onAhead = () => {
     disk.onAhead = undefined
-    mkdirSync(join(root, RECOVERY))
+    mkdirSync(join(logDir, RECOVERY))
     expect(() => checkpoints.write()).toThrow(RECOVERY)
-    rmdirSync(join(root, RECOVERY))
+    rmdirSync(join(logDir, RECOVERY))
   }
   for (const step of checkpoints.writeSome('recovery', true)) await step
-  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe('0\n0\n')
+  expect(readFileSync(join(logDir, RECOVERY), 'utf8')).toBe('0\n0\n')
 })

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, type Log } from '../../../src/index.ts'
 import { LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const CONFIG = {
   ...{ 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' },
@@ -20,9 +20,9 @@ const EXPIRY = Array.from({ length: 4 }, (): Event[] => ['fill', 'compact']).fla
 
 /** Each kill must keep the stable offset and all records, and show nothing that was aborted. */
 async function play(events: readonly Event[]): Promise<void> {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   let now = 1_800_000_000_000n
-  const open = (): LogManager => LogManager.open(root, { configOf: () => CONFIG, now: () => now })
+  const open = (): LogManager => LogManager.open(logDir, { configOf: () => CONFIG, now: () => now })
   let logs = open()
   const create = (partition: number): Log =>
     logs.create({ topic: 'orders', partition }, 'AAECAwQFBgcICQoLDA0ODw').log

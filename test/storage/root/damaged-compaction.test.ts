@@ -4,11 +4,11 @@ import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type Log, LogManager } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** By default no two segments are merged, so the first is replaced before the second is copied. */
-function broker(root = temporaryFolder(), segmentBytes = '130') {
-  const manager = LogManager.open(root, {
+function broker(logDir = temporaryDir(), segmentBytes = '130') {
+  const manager = LogManager.open(logDir, {
     configOf: () => ({
       'cleanup.policy': 'compact',
       'min.cleanable.dirty.ratio': '0',
@@ -85,8 +85,8 @@ it.each([
   ['emptied in the clean part', 0, true],
   ['cut in the clean part', 0.5, true],
 ])('a segment that was %s keeps the index that proves it', (_, share, isClean) => {
-  const root = temporaryFolder()
-  const first = broker(root, '1000')
+  const logDir = temporaryDir()
+  const first = broker(logDir, '1000')
   const log = first.create('orders')
   appendTwoBatches(log)
   if (isClean) first.clean()
@@ -96,7 +96,7 @@ it.each([
   first.manager.close()
   truncateSync(logPath, size * share)
   const before = paths.map((path) => readFileSync(path))
-  const { clean } = broker(root, '1000')
+  const { clean } = broker(logDir, '1000')
   expect(clean).toThrow('its index names offset 1')
   expect(clean()).toEqual([])
   expect(paths.map((path) => readFileSync(path))).toEqual(before)
@@ -107,15 +107,15 @@ it.each([
   [2n, 'compacted'],
   [3n, 'compacted'],
 ])('a log that has lost offset 1 and starts at offset %s is %s', (logStartOffset, expected) => {
-  const root = temporaryFolder()
-  const first = broker(root, '1000')
+  const logDir = temporaryDir()
+  const first = broker(logDir, '1000')
   const written = first.create('orders')
   appendTwoBatches(written)
   appendSegment(written, 'ada', 'ada', 'ada')
   const { logPath, size } = written.segments[0] ?? expect.fail('no segment')
   first.manager.close()
   truncateSync(logPath, size / 2)
-  const { manager, clean } = broker(root, '1000')
+  const { manager, clean } = broker(logDir, '1000')
   const { log } = manager.logs.get('orders-0') ?? expect.fail('no log')
   log.updateHighWatermark(log.logEndOffset)
   log.incrementLogStartOffset(logStartOffset)

@@ -4,9 +4,9 @@ import { expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { diskFileSystem, LogDirectories } from '../../../src/storage/index.ts'
-import type { IdentifiedRoot } from '../../../src/storage/root/directories.ts'
+import type { IdentifiedLogDir } from '../../../src/storage/root/directories.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = randomUuid()
 const MARKER = '.kafka_cleanshutdown'
@@ -15,22 +15,22 @@ const at = (partition: number): { topic: string; partition: number } => ({
   partition,
 })
 
-function twoRoots(): readonly [IdentifiedRoot, IdentifiedRoot] {
-  const folder = temporaryFolder()
+function twoLogDirs(): readonly [IdentifiedLogDir, IdentifiedLogDir] {
+  const dir = temporaryDir()
   return [
-    { path: join(folder, 'a'), directoryId: randomUuid() },
-    { path: join(folder, 'b'), directoryId: randomUuid() },
+    { path: join(dir, 'a'), directoryId: randomUuid() },
+    { path: join(dir, 'b'), directoryId: randomUuid() },
   ]
 }
 
-function open(roots: readonly IdentifiedRoot[]): LogDirectories {
-  const logs = LogDirectories.open(roots, { configOf: () => ({}) }, 5n)
+function open(logDirs: readonly IdentifiedLogDir[]): LogDirectories {
+  const logs = LogDirectories.open(logDirs, { configOf: () => ({}) }, 5n)
   atEndOfTest(() => logs.close())
   return logs
 }
 
 it('puts a partition into the root that is named, or that has the fewest', () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const logs = open([a, b])
   logs.create(at(0), TOPIC_ID, { directoryId: b.directoryId })
   logs.create(at(1), TOPIC_ID, { directoryId: b.directoryId })
@@ -47,7 +47,7 @@ it('puts a partition into the root that is named, or that has the fewest', () =>
 })
 
 it('serves the others when one fails, and recovers it after a restart', async () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const logs = open([a, b])
   logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   logs.create(at(1), TOPIC_ID, { directoryId: b.directoryId })
@@ -69,7 +69,7 @@ it('serves the others when one fails, and recovers it after a restart', async ()
 })
 
 it('finds the root of an error that names a file', () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const logs = open([a, b])
   const file = join(b.path, 'orders-0', '00000000000000000000.log')
   expect(logs.fail(new StorageIoError('no disk', { file }))).toBe(true)
@@ -78,7 +78,7 @@ it('finds the root of an error that names a file', () => {
 })
 
 it('refuses a partition that is in two roots, and leaves both as they were closed', () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const logs = open([a, b])
   logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId }).log.truncateFullyAndStartAt(5n)
   logs.close()
@@ -94,7 +94,7 @@ it('refuses a partition that is in two roots, and leaves both as they were close
 })
 
 it('has two topics of one name until the older one is set aside', () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const logs = open([a, b])
   logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   logs.fail(new StorageIoError('no disk'), at(0))
@@ -113,7 +113,7 @@ it('has two topics of one name until the older one is set aside', () => {
 })
 
 it('gives up a root whose file system takes no changes any more', () => {
-  const [a, b] = twoRoots()
+  const [a, b] = twoLogDirs()
   const refused = new StorageIoError('read-only file system')
   let isReadOnly = false
   const remove = (path: string): void => {

@@ -7,12 +7,12 @@ import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { LogCleanerManager } from '../../../src/storage/root/log-cleaner-manager.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const NOW = 1_767_225_600_000n
 
 function open(config: Record<string, string>): LogManager {
-  const manager = LogManager.open(temporaryFolder(), { configOf: () => config, now: () => NOW })
+  const manager = LogManager.open(temporaryDir(), { configOf: () => config, now: () => NOW })
   atEndOfTest(() => manager.abandon())
   return manager
 }

@@ -27,10 +27,10 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
-import { Retries } from '../../../src/storage/root/retries.ts'
+import { ReopenSchedule } from '../../../src/storage/root/retries.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -74,15 +74,15 @@ interface Session {
 
 function session(): Session {
   const disk = new SmallDisk()
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const clock = { now: NOW }
   const open = (): LogManager =>
-    LogManager.open(root, {
+    LogManager.open(logDir, {
       fs: disk,
       now: () => clock.now,
       configOf: () => ({ 'segment.bytes': '1000' }),
     })
-  return { disk, root, clock, open }
+  return { disk, root: logDir, clock, open }
 }
 
 function append(log: Log, value: string, key = 'key'): void {
@@ -178,14 +178,14 @@ describe('a full disk', () => {
 })
 
 it('a mount of a root that was not closed finds offsets by the index', () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const configOf = () => ({ 'index.interval.bytes': '1' })
-  const before = LogManager.open(root, { configOf })
+  const before = LogManager.open(logDir, { configOf })
   before.create(ORDERS, TOPIC_ID)
   for (const value of 'abcde') append(orders(before), value)
   orders(before).flush()
   before.abandon()
-  const mount = LogManager.open(root, { configOf, readOnly: true, toEnd: () => true })
+  const mount = LogManager.open(logDir, { configOf, readOnly: true, toEnd: () => true })
   const positions = [0n, 2n, 4n].map((offset) => orders(mount).segments[0]?.indexedPosition(offset))
   const size = orders(mount).sizeInBytes / 5
   expect(positions).toEqual([0, 2 * size, 4 * size])
@@ -194,19 +194,19 @@ it('a mount of a root that was not closed finds offsets by the index', () => {
 
 describe('a partition directory', () => {
   it('that is gone is noticed at the next append, and opened again when it is back', () => {
-    const { root, clock, open } = session()
+    const { root: logDir, clock, open } = session()
     const manager = open()
     manager.create(ORDERS, TOPIC_ID)
     append(orders(manager), 'a')
     orders(manager).ensureInPlace()
-    renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
+    renameSync(join(logDir, 'orders-0'), join(logDir, 'elsewhere'))
     append(orders(manager), 'b')
     expect(() => orders(manager).ensureInPlace()).toThrow('was removed, moved or replaced')
     expect(reopened(manager)).toEqual([])
     // An empty log in its place would make the loss final.
-    expect(existsSync(join(root, 'orders-0'))).toBe(false)
+    expect(existsSync(join(logDir, 'orders-0'))).toBe(false)
     expect([...manager.offline.keys()]).toEqual(['orders-0'])
-    renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
+    renameSync(join(logDir, 'elsewhere'), join(logDir, 'orders-0'))
     clock.now += 60_000n
     expect(reopened(manager)).toEqual(['orders-0'])
     expect(orders(manager).logEndOffset).toBe(2n)
@@ -214,12 +214,12 @@ describe('a partition directory', () => {
   })
 
   it.each(['first', 'last'])('that is copied back, its %s segment last, waits for all', (late) => {
-    const { root, clock, open } = session()
+    const { root: logDir, clock, open } = session()
     const manager = open()
     const { log } = manager.create(ORDERS, TOPIC_ID)
     for (const value of 'abc') append(log, value)
     const { logPath } = log.segments.at(late === 'first' ? 0 : -1) ?? expect.fail('no segment')
-    const away = join(root, 'elsewhere')
+    const away = join(logDir, 'elsewhere')
     renameSync(log.dir, away)
     expect(() => log.ensureInPlace()).toThrow(StorageIoError)
     mkdirSync(log.dir)
@@ -255,7 +255,7 @@ describe('a partition directory', () => {
 
   it('that is moved at any step of a compaction is opened again when it is back', () => {
     for (let moment = 0; ; moment++) {
-      const { root, clock, open } = session()
+      const { root: logDir, clock, open } = session()
       const manager = open()
       atEndOfTest(() => manager.abandon())
       const { log } = manager.create(ORDERS, TOPIC_ID)
@@ -266,10 +266,10 @@ describe('a partition directory', () => {
       const steps = log.cleanInSteps({ firstDirtyOffset: 0n, firstUncleanableOffset: 2n })
       for (let i = 0; i < moment; i++)
         if (steps.next().done === true) return expect(moment).toBeGreaterThan(5)
-      renameSync(log.dir, join(root, 'elsewhere'))
+      renameSync(log.dir, join(logDir, 'elsewhere'))
       expect(() => [runToCompletion(steps), log.ensureInPlace()]).toThrow(StorageIoError)
       expect(reopened(manager)).toEqual([])
-      renameSync(join(root, 'elsewhere'), log.dir)
+      renameSync(join(logDir, 'elsewhere'), log.dir)
       clock.now += 60_000n
       expect(reopened(manager)).toEqual(['orders-0'])
       expect([...orders(manager).batches()]).toHaveLength(2)
@@ -277,29 +277,29 @@ describe('a partition directory', () => {
   })
 
   it('that is a symbolic link is offline, and the others are served', () => {
-    const { root, open } = session()
+    const { root: logDir, open } = session()
     const before = open()
     before.create(ORDERS, TOPIC_ID)
     before.close()
-    mkdirSync(join(root, 'kept'))
-    writeFileSync(join(root, 'kept', 'file'), 'of somebody else')
-    symlinkSync(join(root, 'kept'), join(root, 'orders-1'))
+    mkdirSync(join(logDir, 'kept'))
+    writeFileSync(join(logDir, 'kept', 'file'), 'of somebody else')
+    symlinkSync(join(logDir, 'kept'), join(logDir, 'orders-1'))
     const manager = open()
     expect([...manager.logs.keys()]).toEqual(['orders-0'])
     expect(manager.offline.get('orders-1')?.error).toMatchObject({
       message: expect.stringContaining('is a symbolic link') as string,
     })
     // Who only reads follows it, as a broker does.
-    cpSync(join(root, 'orders-0'), join(root, 'kept'), { recursive: true })
-    const mount = LogManager.open(root, { configOf: () => ({}), readOnly: true })
+    cpSync(join(logDir, 'orders-0'), join(logDir, 'kept'), { recursive: true })
+    const mount = LogManager.open(logDir, { configOf: () => ({}), readOnly: true })
     expect([...mount.logs.keys()]).toEqual(['orders-0', 'orders-1'])
     mount.close()
-    for (const name of readdirSync(join(root, 'orders-0'))) rmSync(join(root, 'kept', name))
+    for (const name of readdirSync(join(logDir, 'orders-0'))) rmSync(join(logDir, 'kept', name))
     // Deleting the topic takes the link away, not what it leads to.
     manager.delete([{ topic: 'orders', partition: 1 }])
     runToCompletion(manager.removeAllDeletedInSteps())
-    expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
-    expect(readdirSync(join(root, 'kept'))).toEqual(['file'])
+    expect(readdirSync(logDir).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
+    expect(readdirSync(join(logDir, 'kept'))).toEqual(['file'])
     manager.close()
   })
 })
@@ -307,11 +307,11 @@ describe('a partition directory', () => {
 describe('a failed log that is opened again in steps', () => {
   /** Stops at each pause in turn, does something, and goes on. */
   function atEachPause(
-    meanwhile: (manager: LogManager, root: string) => () => void,
+    meanwhile: (manager: LogManager, logDir: string) => () => void,
     { isFull = false } = {},
   ): void {
     for (let pauses = 1; ; pauses++) {
-      const { disk, open, root } = session()
+      const { disk, open, root: logDir } = session()
       const manager = open()
       manager.create(ORDERS, TOPIC_ID)
       for (const value of 'abcde') append(orders(manager), value)
@@ -319,7 +319,7 @@ describe('a failed log that is opened again in steps', () => {
       disk.isFull = isFull
       const steps = manager.reopenFailedInSteps(() => undefined)
       const isOver = Array.from({ length: pauses }, () => steps.next().done).includes(true)
-      const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, root)
+      const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, logDir)
       runToCompletion(steps)
       check()
       manager.abandon()
@@ -328,13 +328,13 @@ describe('a failed log that is opened again in steps', () => {
   }
 
   it('leaves a new partition of its name alone', () => {
-    atEachPause((manager, root) => {
+    atEachPause((manager, logDir) => {
       manager.delete([ORDERS])
       const { log } = manager.create(ORDERS, TOPIC_ID)
-      const names = readdirSync(join(root, 'orders-0'))
+      const names = readdirSync(join(logDir, 'orders-0'))
       return () => {
         expect(orders(manager)).toBe(log)
-        expect(readdirSync(join(root, 'orders-0'))).toEqual(names)
+        expect(readdirSync(join(logDir, 'orders-0'))).toEqual(names)
       }
     })
   })
@@ -356,7 +356,7 @@ describe('a failed log that is opened again in steps', () => {
 })
 
 it('a log that has failed for hours is tried again within a minute', () => {
-  const retries = new Retries()
+  const retries = new ReopenSchedule()
   for (let i = 0; i < 20; i++) retries.begin('orders-0', 0n)
   expect([59_999n, 60_000n].map((now) => retries.isDue('orders-0', now))).toEqual([false, true])
 })
@@ -378,12 +378,12 @@ describe('a directory in the place of one that is open', () => {
     ['.', 'a checkpoint', (manager) => manager.checkpointAsync()],
     ['.', 'a stop', (manager) => manager.close()],
   ])('%s is not changed by %s', async (name, _, change) => {
-    const { root, clock, open } = session()
+    const { root: logDir, clock, open } = session()
     const manager = open()
     atEndOfTest(() => manager.abandon())
     manager.create(ORDERS, TOPIC_ID)
     for (const value of 'abc') append(orders(manager), value)
-    const [dir, away] = [join(root, name), join(temporaryFolder(), 'away')]
+    const [dir, away] = [join(logDir, name), join(temporaryDir(), 'away')]
     renameSync(dir, away)
     cpSync(away, dir, { recursive: true, filter: (path) => !path.endsWith('.lock') })
     const before = filesOf(dir)
@@ -395,7 +395,7 @@ describe('a directory in the place of one that is open', () => {
 })
 
 it('a log that was offline opens again without a change to the segments that its checkpoint trusts', async () => {
-  const { root, clock, open } = session()
+  const { root: logDir, clock, open } = session()
   const manager = open()
   const { log } = manager.create(ORDERS, TOPIC_ID)
   for (const value of 'abcde') append(log, value)
@@ -403,9 +403,9 @@ it('a log that was offline opens again without a change to the segments that its
   const index = join(log.dir, '00000000000000000000.timeindex')
   utimesSync(index, 1, 1)
   log.abandon()
-  renameSync(log.dir, join(root, 'away'))
+  renameSync(log.dir, join(logDir, 'away'))
   expect([reopened(manager), manager.offline.size]).toEqual([[], 1])
-  renameSync(join(root, 'away'), log.dir)
+  renameSync(join(logDir, 'away'), log.dir)
   clock.now += 60_000n
   expect(reopened(manager)).toEqual(['orders-0'])
   expect(statSync(index).mtimeMs).toBe(1000)
@@ -415,7 +415,7 @@ it('a log that was offline opens again without a change to the segments that its
 it.each([false, true])(
   'a deletion whose rename has failed is finished later (created again: %s)',
   (isAgain) => {
-    const { disk, root, open } = session()
+    const { disk, root: logDir, open } = session()
     const manager = open()
     append(manager.create(ORDERS, TOPIC_ID).log, 'a')
     vi.spyOn(disk, 'rename').mockImplementationOnce(() => {
@@ -424,7 +424,7 @@ it.each([false, true])(
     expect(() => manager.delete([ORDERS])).toThrow('full')
     if (isAgain) expect(manager.create(ORDERS, TOPIC_ID).log.logEndOffset).toBe(0n)
     runToCompletion(manager.removeAllDeletedInSteps())
-    expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(
+    expect(readdirSync(logDir).filter((name) => name.startsWith('orders'))).toEqual(
       isAgain ? ['orders-0'] : [],
     )
     manager.close()
@@ -435,7 +435,7 @@ it.each([
   { error: new ResourceUnavailableError('no thread'), next: ['orders-0'] },
   { error: new CompressionFailedError('damage'), next: [] },
 ])('after $error.message the next compaction takes $next', async ({ error, next }) => {
-  const manager = LogManager.open(temporaryFolder(), {
+  const manager = LogManager.open(temporaryDir(), {
     configOf: () => ({ 'cleanup.policy': 'compact' }),
   })
   const { log } = manager.create(ORDERS, TOPIC_ID)

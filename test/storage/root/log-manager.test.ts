@@ -19,14 +19,14 @@ import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { LogManager, type LogManagerOptions } from '../../../src/storage/root/log-manager.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { IS_LINUX } from '../../linux-tests.ts'
 
 const NOW = BigInt(Date.now())
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 
-function open(root: string, options: Partial<LogManagerOptions> = {}): LogManager {
-  return LogManager.open(root, { configOf: () => ({}), ...options })
+function open(logDir: string, options: Partial<LogManagerOptions> = {}): LogManager {
+  return LogManager.open(logDir, { configOf: () => ({}), ...options })
 }
 
 function append(log: Log, ...values: string[]): void {
@@ -52,51 +52,51 @@ function valuesOf(log: Log): string[] {
 }
 
 /** How many descriptors of this process are those of files in the directory; 0 on systems that do not list them. */
-function openFilesIn(root: string): number {
+function openFilesIn(logDir: string): number {
   if (!IS_LINUX) return 0
   return readdirSync('/proc/self/fd').filter((fd) => {
     try {
-      return readlinkSync(`/proc/self/fd/${fd}`).startsWith(root)
+      return readlinkSync(`/proc/self/fd/${fd}`).startsWith(logDir)
     } catch {
       return false // the one that listed them
     }
   }).length
 }
 
-function filesOf(root: string): string[] {
-  return readdirSync(root, { recursive: true, encoding: 'utf8' })
+function filesOf(logDir: string): string[] {
+  return readdirSync(logDir, { recursive: true, encoding: 'utf8' })
     .sort()
     .map((name) => {
-      const stat = statSync(join(root, name))
+      const stat = statSync(join(logDir, name))
       return stat.isFile()
-        ? `${name} ${stat.size} ${stat.mtimeMs} ${readFileSync(join(root, name)).toString('hex').slice(0, 200)}`
+        ? `${name} ${stat.size} ${stat.mtimeMs} ${readFileSync(join(logDir, name)).toString('hex').slice(0, 200)}`
         : name
     })
 }
 
 it('makes partitions, closes them cleanly and finds them again', () => {
-  const root = join(temporaryFolder(), 'data')
-  const manager = open(root)
+  const logDir = join(temporaryDir(), 'data')
+  const manager = open(logDir)
   const { log, topicId } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
   expect(topicId).toBe(TOPIC_ID)
   append(log, 'a', 'b')
   manager.close()
-  expect(readdirSync(root).sort()).toEqual([
+  expect(readdirSync(logDir).sort()).toEqual([
     '.kafka_cleanshutdown',
     'log-start-offset-checkpoint',
     'orders-0',
     'recovery-point-offset-checkpoint',
     'replication-offset-checkpoint',
   ])
-  expect(readFileSync(join(root, 'recovery-point-offset-checkpoint'), 'utf8')).toBe(
+  expect(readFileSync(join(logDir, 'recovery-point-offset-checkpoint'), 'utf8')).toBe(
     '0\n1\norders 0 2\n',
   )
-  expect(readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8')).toBe(
+  expect(readFileSync(join(logDir, 'replication-offset-checkpoint'), 'utf8')).toBe(
     '0\n1\norders 0 2\n',
   )
-  const again = open(root)
+  const again = open(logDir)
   expect(again.wasClosedCleanly).toBe(true)
-  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(false)
+  expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(false)
   expect(again.logs.get('orders-0')).toMatchObject({
     topic: 'orders',
     partition: 0,
@@ -107,13 +107,13 @@ it('makes partitions, closes them cleanly and finds them again', () => {
 })
 
 it('recovers what was not closed, and reports it', () => {
-  const root = temporaryFolder()
-  const manager = open(root)
+  const logDir = temporaryDir()
+  const manager = open(logDir)
   append(manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID).log, 'a')
   manager.abandon()
-  const path = join(root, 'orders-0', '00000000000000000000.log')
+  const path = join(logDir, 'orders-0', '00000000000000000000.log')
   writeFileSync(path, Buffer.concat([readFileSync(path), Buffer.from('torn')]))
-  const again = open(root)
+  const again = open(logDir)
   expect(again.wasClosedCleanly).toBe(false)
   expect(valuesOf(logOf(again, 'orders-0'))).toEqual(['a'])
   append(logOf(again, 'orders-0'), 'b')
@@ -122,56 +122,56 @@ it('recovers what was not closed, and reports it', () => {
 })
 
 it('serves more partitions than it may have files open, after a crash too', () => {
-  const root = temporaryFolder()
-  const manager = open(root, { maxOpenFiles: 5 })
+  const logDir = temporaryDir()
+  const manager = open(logDir, { maxOpenFiles: 5 })
   const names = Array.from({ length: 6 }, (_, partition) => {
     append(manager.create({ topic: 'orders', partition }, TOPIC_ID).log, 'a')
     return `orders-${partition}`
   })
   for (const name of names) append(logOf(manager, name), 'b')
-  expect(openFilesIn(root)).toBeLessThanOrEqual(6)
+  expect(openFilesIn(logDir)).toBeLessThanOrEqual(6)
   manager.abandon()
-  const again = open(root, { maxOpenFiles: 5 })
+  const again = open(logDir, { maxOpenFiles: 5 })
   for (const name of names) append(logOf(again, name), 'c')
   for (const name of names) expect(valuesOf(logOf(again, name))).toEqual(['a', 'b', 'c'])
   again.close()
-  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
+  expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(true)
 })
 
 it('holds the log directory against another writer', () => {
-  const root = temporaryFolder()
-  const manager = open(root)
-  expect(() => open(root)).toThrow(PartitionLockedError)
+  const logDir = temporaryDir()
+  const manager = open(logDir)
+  expect(() => open(logDir)).toThrow(PartitionLockedError)
   manager.close()
-  open(root).close()
+  open(logDir).close()
 })
 
 it('a log that cannot be opened is offline, and keeps the marker of a clean stop away', () => {
-  const root = temporaryFolder()
-  const manager = open(root)
+  const logDir = temporaryDir()
+  const manager = open(logDir)
   manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
   manager.create({ topic: 'orders', partition: 1 }, TOPIC_ID)
   manager.close()
-  writeFileSync(join(root, 'orders-1', 'partition.metadata'), 'nonsense')
-  const again = open(root)
+  writeFileSync(join(logDir, 'orders-1', 'partition.metadata'), 'nonsense')
+  const again = open(logDir)
   expect([...again.logs.keys()]).toEqual(['orders-0'])
   expect(again.offline.get('orders-1')).toMatchObject({ topic: 'orders', partition: 1 })
   again.close()
-  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(false)
+  expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(false)
 })
 
 it('deletes by a rename, and the files when their time has come, after a crash too', () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   let now = NOW
   const options = { now: () => now, configOf: () => ({ 'file.delete.delay.ms': '60000' }) }
-  const manager = open(root, options)
+  const manager = open(logDir, options)
   const long = 'x'.repeat(249)
   append(manager.create({ topic: long, partition: 0 }, TOPIC_ID).log, 'a')
   manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
   manager.delete([{ topic: long, partition: 0 }])
   manager.delete([{ topic: 'orders', partition: 0 }])
   manager.delete([{ topic: 'nowhere', partition: 0 }])
-  const aside = (): string[] => readdirSync(root).filter((name) => name.endsWith('-delete'))
+  const aside = (): string[] => readdirSync(logDir).filter((name) => name.endsWith('-delete'))
   expect(aside().map((name) => name.replace(/[0-9a-f]{32}/, '*').length)).toEqual([17, 224])
   expect(aside()[0]).toMatch(/^orders-0\.[0-9a-f]{32}-delete$/)
   // A new topic of that name starts from nothing.
@@ -189,7 +189,7 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   expect(aside()).toEqual([])
   manager.delete([{ topic: 'orders', partition: 0 }])
   manager.abandon()
-  const again = open(root, options)
+  const again = open(logDir, options)
   expect(again.logs.size).toBe(0)
   runToCompletion(again.removeDeletedInSteps())
   expect(aside()).toEqual([])
@@ -197,9 +197,9 @@ it('deletes by a rename, and the files when their time has come, after a crash t
 })
 
 it('flushes after flush.ms, and counts from the first change', () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   let now = NOW
-  const manager = open(root, { now: () => now, configOf: () => ({ 'flush.ms': '1000' }) })
+  const manager = open(logDir, { now: () => now, configOf: () => ({ 'flush.ms': '1000' }) })
   const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
   runToCompletion(manager.flushDirtyInSteps())
   append(log, 'a')
@@ -212,9 +212,9 @@ it('flushes after flush.ms, and counts from the first change', () => {
 })
 
 it('deletes old segments and compacts by the settings of each topic', async () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   let now = NOW
-  const manager = open(root, {
+  const manager = open(logDir, {
     now: () => now,
     dedupeBufferBytes: 1_048_576,
     configOf: (topic) =>
@@ -234,7 +234,7 @@ it('deletes old segments and compacts by the settings of each topic', async () =
   expect(valuesOf(state).length).toBeLessThan(last)
   expect(valuesOf(state).at(-1)).toBe('value 19')
   expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual([])
-  expect(readFileSync(join(root, 'cleaner-offset-checkpoint'), 'utf8')).toMatch(
+  expect(readFileSync(join(logDir, 'cleaner-offset-checkpoint'), 'utf8')).toMatch(
     /^0\n1\nstate 0 \d+\n$/,
   )
   now += 100_000n
@@ -250,7 +250,7 @@ it('compacts all logs that need it, also while others are deleted', () => {
     'segment.bytes': '200',
     'min.cleanable.dirty.ratio': '0',
   }
-  const manager = open(temporaryFolder(), { configOf: () => config })
+  const manager = open(temporaryDir(), { configOf: () => config })
   const fill = (partition: number): void => {
     const { log } = manager.create({ topic: 'state', partition }, TOPIC_ID)
     for (let i = 0; i < 20; i++) append(log, `value ${i}`)
@@ -266,9 +266,9 @@ it('compacts all logs that need it, also while others are deleted', () => {
 })
 
 it('opens the time indexes of few segments in a step of compaction', () => {
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   const config = { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '1' }
-  const before = open(root)
+  const before = open(logDir)
   const { log } = before.create({ topic: 'state', partition: 0 }, TOPIC_ID)
   for (let i = 0; i < 120; i++) {
     append(log, `value ${i}`)
@@ -283,7 +283,7 @@ it('opens the time indexes of few segments in a step of compaction', () => {
       return diskFileSystem.open(path, mode)
     },
   }
-  const manager = open(root, { fs, configOf: () => config, now: () => NOW + 10n })
+  const manager = open(logDir, { fs, configOf: () => config, now: () => NOW + 10n })
   const steps = manager.cleanDirtyInSteps()
   const counts: number[] = []
   for (let isDone = false; !isDone; counts.push(opened)) {
@@ -296,14 +296,14 @@ it('opens the time indexes of few segments in a step of compaction', () => {
 })
 
 it('does not compact a log whose transaction index ends in very many zeros', () => {
-  const root = temporaryFolder()
-  const before = open(root)
+  const logDir = temporaryDir()
+  const before = open(logDir)
   const { log } = before.create({ topic: 'state', partition: 0 }, TOPIC_ID)
   append(log, 'a', 'b')
   log.roll()
   before.close()
   writeFileSync(join(log.dir, `${'0'.repeat(20)}.txnindex`), Buffer.alloc(400_000))
-  const manager = open(root, { configOf: () => ({ 'cleanup.policy': 'compact' }) })
+  const manager = open(logDir, { configOf: () => ({ 'cleanup.policy': 'compact' }) })
   expect(() => runToCompletion(manager.cleanDirtyInSteps())).toThrow('do not rise')
   expect(valuesOf(logOf(manager, 'state-0'))).toEqual(['a', 'b'])
   manager.close()
@@ -311,7 +311,7 @@ it('does not compact a log whose transaction index ends in very many zeros', () 
 
 it('takes a MiB for the keys of a small log, whatever is allowed, and frees it', () => {
   const config = { 'segment.bytes': '200', 'cleanup.policy': 'compact' }
-  const manager = open(temporaryFolder(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
+  const manager = open(temporaryDir(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
   const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
   for (let i = 0; i < 20; i++) append(log, `value ${i}`)
   const alloc = vi.spyOn(Buffer, 'alloc')
@@ -326,7 +326,7 @@ it('takes a MiB for the keys of a small log, whatever is allowed, and frees it',
 it('does not compact a log whose policy has changed while it waited for its turn', () => {
   const config = { 'segment.bytes': '200', 'min.cleanable.dirty.ratio': '0' }
   const configOf = (): Record<string, string> => ({ ...config, 'cleanup.policy': 'compact' })
-  const manager = open(temporaryFolder(), { configOf })
+  const manager = open(temporaryDir(), { configOf })
   for (const topic of ['first', 'second']) {
     const { log } = manager.create({ topic, partition: 0 }, TOPIC_ID)
     for (let i = 0; i < 20; i++) append(log, `value ${i}`)
@@ -345,29 +345,29 @@ describe('a log directory of a broker', () => {
   const broker = join(FIXTURES, 'broker-4.1.0')
 
   it('is opened read-only without a change', () => {
-    const root = join(temporaryFolder(), 'copy')
-    cpSync(broker, root, { recursive: true })
-    mkdirSync(join(root, 'to-go-0.0123456789abcdef0123456789abcdef-delete'))
-    const before = filesOf(root)
-    const manager = open(root, { readOnly: true })
+    const logDir = join(temporaryDir(), 'copy')
+    cpSync(broker, logDir, { recursive: true })
+    mkdirSync(join(logDir, 'to-go-0.0123456789abcdef0123456789abcdef-delete'))
+    const before = filesOf(logDir)
+    const manager = open(logDir, { readOnly: true })
     expect(manager.logs.size).toBeGreaterThan(5)
     expect(manager.offline.size).toBe(0)
     expect(manager.logs.has('__cluster_metadata-0')).toBe(false)
     expect(valuesOf(logOf(manager, 'orders-none-0')).length).toBeGreaterThan(0)
     manager.close()
-    expect(filesOf(root)).toEqual(before)
+    expect(filesOf(logDir)).toEqual(before)
   })
 
   it('is opened to be written, and closed as a broker closes it', () => {
-    const root = join(temporaryFolder(), 'copy')
-    cpSync(broker, root, { recursive: true })
-    const manager = open(root)
+    const logDir = join(temporaryDir(), 'copy')
+    cpSync(broker, logDir, { recursive: true })
+    const manager = open(logDir)
     const { log } = manager.logs.get('orders-none-0') ?? expect.fail('no orders-none-0')
     const end = log.logEndOffset
     append(log, 'more')
     manager.close()
-    expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
-    const again = open(root)
+    expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(true)
+    const again = open(logDir)
     expect(logOf(again, 'orders-none-0').logEndOffset).toBe(end + 1n)
     again.close()
   })
@@ -375,7 +375,7 @@ describe('a log directory of a broker', () => {
 
 describe('settings that are altered while logs are open', () => {
   it('take effect at once, in the topic that was named alone', () => {
-    const manager = open(join(temporaryFolder(), 'data'))
+    const manager = open(join(temporaryDir(), 'data'))
     for (const topic of ['orders', 'orders-2']) {
       for (const partition of [0, 1]) manager.create({ topic, partition }, TOPIC_ID)
     }
@@ -398,7 +398,7 @@ describe('settings that are altered while logs are open', () => {
   })
 
   it('change without a look at other topics, or at deleted logs', () => {
-    const manager = open(join(temporaryFolder(), 'data'))
+    const manager = open(join(temporaryDir(), 'data'))
     const kept = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
     const deleted = manager.create({ topic: 'orders', partition: 1 }, TOPIC_ID)
     const other = manager.create({ topic: 'other', partition: 0 }, TOPIC_ID)
@@ -412,7 +412,7 @@ describe('settings that are altered while logs are open', () => {
   })
 
   it('stay unchanged if the new ones are invalid', () => {
-    const manager = open(join(temporaryFolder(), 'data'))
+    const manager = open(join(temporaryDir(), 'data'))
     const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
     expect(() => manager.updateConfig('orders', { 'segment.bytes': 'x' })).toThrow('segment.bytes')
     expect(log.config.segmentBytes).toBe(1_073_741_824)
@@ -421,20 +421,20 @@ describe('settings that are altered while logs are open', () => {
 })
 
 it('a new log has nothing from one of its name that was deleted', () => {
-  const root = temporaryFolder()
-  const first = open(root)
+  const logDir = temporaryDir()
+  const first = open(logDir)
   const { log } = first.create({ topic: 'a', partition: 0 }, TOPIC_ID)
   append(log, '0', '1', '2')
   log.incrementLogStartOffset(2n)
   first.close()
-  const second = open(root)
+  const second = open(logDir)
   expect(logOf(second, 'a-0').logStartOffset).toBe(2n)
   second.delete([{ topic: 'a', partition: 0 }])
   const again = second.create({ topic: 'a', partition: 0 }, 'EAECAwQFBgcICQoLDA0ODw').log
   expect([again.logStartOffset, again.logEndOffset]).toEqual([0n, 0n])
   append(again, 'new')
   second.abandon()
-  const third = open(root)
+  const third = open(logDir)
   expect(valuesOf(logOf(third, 'a-0'))).toEqual(['new'])
   expect(logOf(third, 'a-0').logStartOffset).toBe(0n)
   third.close()
@@ -442,7 +442,7 @@ it('a new log has nothing from one of its name that was deleted', () => {
 
 it('a close with a flush leaves what a flush and a close leave, and syncs each file once', () => {
   const left = (close: (log: Log) => void): unknown[] => {
-    const dir = join(temporaryFolder(), 'payments-0')
+    const dir = join(temporaryDir(), 'payments-0')
     cpSync(join(FIXTURES, 'broker-4.1.0/payments-0'), dir, { recursive: true })
     const synced: string[] = []
     const fs: FileSystem = {
@@ -504,9 +504,9 @@ describe('a log that fails', () => {
 
   it('keeps the others from nothing: flushes, retention, compaction', () => {
     const { fs, broken } = failing()
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     let now = NOW
-    const manager = open(root, {
+    const manager = open(logDir, {
       fs,
       now: () => now,
       configOf: () => ({
@@ -536,14 +536,14 @@ describe('a log that fails', () => {
   })
 
   it('is served as before if only the compaction cannot read it', () => {
-    const root = temporaryFolder()
+    const logDir = temporaryDir()
     const config = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }
-    const manager = open(root, { configOf: () => config })
+    const manager = open(logDir, { configOf: () => config })
     const { log } = manager.create({ topic: 'state', partition: 0 }, TOPIC_ID)
     append(log, 'a')
     log.roll()
     append(log, 'b')
-    const path = join(root, 'state-0', `${'0'.repeat(20)}.log`)
+    const path = join(logDir, 'state-0', `${'0'.repeat(20)}.log`)
     const bytes = readFileSync(path)
     bytes[bytes.length - 1] = 0xff
     writeFileSync(path, bytes)
@@ -555,23 +555,23 @@ describe('a log that fails', () => {
 
   it('is a replica that others can lead if the disk has no space to open it', () => {
     const { fs, broken } = failing()
-    const root = temporaryFolder()
-    const first = open(root)
+    const logDir = temporaryDir()
+    const first = open(logDir)
     append(first.create({ topic: 'orders', partition: 0 }, TOPIC_ID).log, 'a')
     first.abandon()
     broken.folder = 'orders-0'
-    const manager = open(root, { fs, areReplicas: true })
+    const manager = open(logDir, { fs, areReplicas: true })
     expect([...manager.offline.keys()]).toEqual(['orders-0'])
     manager.abandon()
   })
 
   it('leaves no directory of a partition that could not be created', () => {
     const { fs, broken } = failing()
-    const root = temporaryFolder()
-    const manager = open(root, { fs })
+    const logDir = temporaryDir()
+    const manager = open(logDir, { fs })
     broken.folder = 'new-0'
     expect(() => manager.create({ topic: 'new', partition: 0 }, TOPIC_ID)).toThrow('full')
-    expect(readdirSync(root)).not.toContain('new-0')
+    expect(readdirSync(logDir)).not.toContain('new-0')
     broken.folder = undefined
     append(manager.create({ topic: 'new', partition: 0 }, TOPIC_ID).log, 'a')
     manager.close()

@@ -5,16 +5,16 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, type Log, LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { EXHAUSTIVE, runs } from '../../support/part.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const ORDERS = { topic: 'orders', partition: 0 }
 
 /** Each look at the clock is an hour later. */
-function opener(root: string, config: ConfigProperties = {}): () => LogManager {
+function opener(logDir: string, config: ConfigProperties = {}): () => LogManager {
   let now = 0n
-  return () => LogManager.open(root, { configOf: () => config, now: () => (now += 3_600_000n) })
+  return () => LogManager.open(logDir, { configOf: () => config, now: () => (now += 3_600_000n) })
 }
 
 function orders(logs: LogManager): Log {
@@ -52,7 +52,7 @@ function compactedKeys(logs: LogManager): string {
 }
 
 it('what follows a truncation is compacted, after a crash too', () => {
-  const open = opener(temporaryFolder(), COMPACTED)
+  const open = opener(temporaryDir(), COMPACTED)
   const before = open()
   append(before.create(ORDERS, TOPIC_ID).log, 'xyz')
   runToCompletion(before.cleanDirtyInSteps())
@@ -66,7 +66,7 @@ it('what follows a truncation is compacted, after a crash too', () => {
 it.each(['a checkpoint', 'a restart'])(
   'a log is compacted from its start if %s lies between it and its deleted namesake',
   async (between) => {
-    const open = opener(temporaryFolder(), COMPACTED)
+    const open = opener(temporaryDir(), COMPACTED)
     let logs = open()
     const restart = (): void => {
       logs.close()
@@ -85,8 +85,8 @@ it.each(['a checkpoint', 'a restart'])(
 )
 
 it('a log that comes back from being offline does not begin where its deleted namesake did', () => {
-  const root = temporaryFolder()
-  const open = opener(root)
+  const logDir = temporaryDir()
+  const open = opener(logDir)
   const before = open()
   append(before.create(ORDERS, TOPIC_ID).log, 'abcde')
   orders(before).deleteRecords(4n)
@@ -95,38 +95,38 @@ it('a log that comes back from being offline does not begin where its deleted na
   logs.delete([ORDERS])
   append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
   orders(logs).abandon()
-  renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
+  renameSync(join(logDir, 'orders-0'), join(logDir, 'elsewhere'))
   runToCompletion(logs.reopenFailedInSteps(() => undefined))
-  renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
+  renameSync(join(logDir, 'elsewhere'), join(logDir, 'orders-0'))
   runToCompletion(logs.reopenFailedInSteps(() => undefined))
   expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([0n, 3n])
   logs.close()
 })
 
 it('a new log does not find the high watermark of a namesake that lived between two checkpoints', async () => {
-  const root = temporaryFolder()
-  const logs = opener(root)()
+  const logDir = temporaryDir()
+  const logs = opener(logDir)()
   append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
   await logs.checkpointHighWatermarksAsync()
   logs.delete([ORDERS])
   logs.create(ORDERS, TOPIC_ID)
-  expect(readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8')).toBe('0\n0\n')
+  expect(readFileSync(join(logDir, 'replication-offset-checkpoint'), 'utf8')).toBe('0\n0\n')
   logs.close()
 })
 
 it.each(['at once', 'after a restart'])(
   'deleted records stay deleted in a log that was offline and comes back %s',
   async (when) => {
-    const root = temporaryFolder()
-    const open = opener(root)
+    const logDir = temporaryDir()
+    const open = opener(logDir)
     let logs = open()
     append(logs.create(ORDERS, TOPIC_ID).log, 'abcde')
     orders(logs).deleteRecords(4n)
     orders(logs).abandon()
-    renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
+    renameSync(join(logDir, 'orders-0'), join(logDir, 'elsewhere'))
     runToCompletion(logs.reopenFailedInSteps(() => undefined))
     await logs.checkpointAsync()
-    renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
+    renameSync(join(logDir, 'elsewhere'), join(logDir, 'orders-0'))
     if (when === 'at once') runToCompletion(logs.reopenFailedInSteps(() => undefined))
     else {
       logs.close()
@@ -157,8 +157,8 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
   const letters = fc.string({ unit: fc.constantFrom(...'abAB'), minLength: 1, maxLength: 4 })
   const events = fc.array(fc.tuple(event, letters), { minLength: 30, maxLength: 40 })
   const property = fc.property(events, async (all) => {
-    const root = temporaryFolder()
-    const open = opener(root, { ...COMPACTED, 'cleanup.policy': 'compact,delete' })
+    const logDir = temporaryDir()
+    const open = opener(logDir, { ...COMPACTED, 'cleanup.policy': 'compact,delete' })
     let logs = open()
     logs.create(ORDERS, TOPIC_ID)
     let expected = new Set<string>()
@@ -184,7 +184,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
           ['orders-0', 'away'],
           ['away', 'orders-0'],
         ] as const) {
-          renameSync(join(root, from), join(root, to))
+          renameSync(join(logDir, from), join(logDir, to))
           runToCompletion(logs.reopenFailedInSteps(() => undefined))
         }
       } else if (what !== 'checkpoint') {

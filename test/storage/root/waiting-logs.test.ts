@@ -14,7 +14,7 @@ import {
   encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const STEM = '00000000000000000000'
@@ -40,23 +40,23 @@ function append(log: { appendAsLeader: (bytes: Buffer) => unknown }): void {
 }
 
 function copy(): string {
-  const root = join(temporaryFolder(), 'root')
-  cpSync(closed, root, { recursive: true })
-  return root
+  const logDir = join(temporaryDir(), 'root')
+  cpSync(closed, logDir, { recursive: true })
+  return logDir
 }
 
 /** Opens a root that was closed cleanly as if it were a large one. */
-function open(root: string, options: Partial<LogManagerOptions> = {}): LogManager {
+function open(logDir: string, options: Partial<LogManagerOptions> = {}): LogManager {
   const fs = new BeforeLockFileSystem(diskFileSystem)
-  const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), ...options, fs }, 0)
+  const manager = LogManager.openBeforeLock(logDir, { configOf: () => ({}), ...options, fs }, 0)
   if (manager === undefined) throw new Error('a log has something to repair')
   manager.begin(() => undefined)
   return manager
 }
 
 const openedIn = (manager: LogManager): string[] => [...manager.opened.keys()]
-const linesOf = (root: string, name: string): string[] =>
-  readFileSync(join(root, name), 'utf8').split('\n').sort()
+const linesOf = (logDir: string, name: string): string[] =>
+  readFileSync(join(logDir, name), 'utf8').split('\n').sort()
 
 describe('the logs of a large root that was closed cleanly', () => {
   it('are opened when somebody looks at them', () => {
@@ -82,17 +82,17 @@ describe('the logs of a large root that was closed cleanly', () => {
   })
 
   it('keep their place in the checkpoints when a stop finds them waiting', () => {
-    const root = copy()
-    const before = CHECKPOINTS.map((name) => linesOf(root, name))
-    open(root).close()
-    expect(CHECKPOINTS.map((name) => linesOf(root, name))).toEqual(before)
+    const logDir = copy()
+    const before = CHECKPOINTS.map((name) => linesOf(logDir, name))
+    open(logDir).close()
+    expect(CHECKPOINTS.map((name) => linesOf(logDir, name))).toEqual(before)
 
-    const manager = open(root)
+    const manager = open(logDir)
     append(manager.logs.get('orders-0')?.log ?? expect.fail('no log'))
     manager.close()
     const after = before.map((lines) => lines.map((l) => l.replace('orders 0 1', 'orders 0 2')))
-    expect(CHECKPOINTS.map((name) => linesOf(root, name))).toEqual(after)
-    const next = open(root)
+    expect(CHECKPOINTS.map((name) => linesOf(logDir, name))).toEqual(after)
+    const next = open(logDir)
     expect(next.logs.get('orders-0')?.log.logEndOffset).toBe(2n)
     next.close()
   })
@@ -109,29 +109,29 @@ describe('the logs of a large root that was closed cleanly', () => {
   })
 
   it('can be deleted, and created again', () => {
-    const root = copy()
-    const manager = open(root)
+    const logDir = copy()
+    const manager = open(logDir)
     manager.delete([{ topic: 'orders', partition: 1 }])
     expect(openedIn(manager)).toEqual([])
     expect([...manager.logs.keys()].sort()).toEqual(['orders-0', 'orders-2'])
     const { log } = manager.create({ topic: 'orders', partition: 1 }, TOPIC_ID)
     expect(log.logEndOffset).toBe(0n)
     manager.close()
-    expect(linesOf(root, 'recovery-point-offset-checkpoint')).toContain('orders 1 0')
+    expect(linesOf(logDir, 'recovery-point-offset-checkpoint')).toContain('orders 1 0')
   })
 
   it('are offline, and reported, if they turn out to be damaged', () => {
-    const root = copy()
-    writeFileSync(join(root, 'orders-1', 'leader-epoch-checkpoint'), 'damaged')
+    const logDir = copy()
+    writeFileSync(join(logDir, 'orders-1', 'leader-epoch-checkpoint'), 'damaged')
     const failures: [string, unknown][] = []
-    const manager = open(root, { onLateFailure: (...failure) => failures.push(failure) })
+    const manager = open(logDir, { onLateFailure: (...failure) => failures.push(failure) })
     expect(manager.logs.get('orders-1')).toBeUndefined()
     const { error } = manager.offline.get('orders-1') ?? expect.fail('it is not offline')
     expect(failures).toEqual([['orders-1', error]])
     expect(manager.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
     manager.close()
     // It still needs its recovery.
-    expect(diskFileSystem.exists(join(root, '.kafka_cleanshutdown'))).toBe(false)
+    expect(diskFileSystem.exists(join(logDir, '.kafka_cleanshutdown'))).toBe(false)
   })
 
   it.each<[string, (dir: string) => void]>([
@@ -166,10 +166,10 @@ describe('the logs of a large root that was closed cleanly', () => {
       (dir) => writeFileSync(join(dir, '../log-start-offset-checkpoint'), '0\n1\norders 1 1\n'),
     ],
   ])('do not wait if there may be something to repair: %s', (_, harm) => {
-    const root = copy()
-    harm(join(root, 'orders-1'))
+    const logDir = copy()
+    harm(join(logDir, 'orders-1'))
     const fs = new BeforeLockFileSystem(diskFileSystem)
-    const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), fs }, 0)
+    const manager = LogManager.openBeforeLock(logDir, { configOf: () => ({}), fs }, 0)
     // Either it was opened at once, or that had something to repair.
     if (manager !== undefined) {
       expect(openedIn(manager).length + manager.offline.size).toBe(1)
@@ -185,53 +185,53 @@ describe('the logs of a large root that was not closed', () => {
   const OTHERS = 110
 
   function killed(): string {
-    const root = copy()
-    rmSync(join(root, '.kafka_cleanshutdown'))
+    const logDir = copy()
+    rmSync(join(logDir, '.kafka_cleanshutdown'))
     for (let i = 0; i < OTHERS; i++)
-      cpSync(join(root, 'orders-0'), join(root, `more-${i}`), { recursive: true })
-    return root
+      cpSync(join(logDir, 'orders-0'), join(logDir, `more-${i}`), { recursive: true })
+    return logDir
   }
 
-  const openKilled = (root: string, options: Partial<LogManagerOptions> = {}): LogManager =>
-    LogManager.open(root, { configOf: () => ({}), ahead: diskFileSystem, ...options })
+  const openKilled = (logDir: string, options: Partial<LogManagerOptions> = {}): LogManager =>
+    LogManager.open(logDir, { configOf: () => ({}), ahead: diskFileSystem, ...options })
 
   it('wait if they are intact, and are recovered when somebody looks at them', () => {
-    const root = killed()
-    appendFileSync(join(root, 'orders-1', LOG), 'half a batch')
-    const log = readFileSync(join(root, 'orders-2', LOG))
+    const logDir = killed()
+    appendFileSync(join(logDir, 'orders-1', LOG), 'half a batch')
+    const log = readFileSync(join(logDir, 'orders-2', LOG))
     log.writeUInt8(0xff, log.length - 1)
-    writeFileSync(join(root, 'orders-2', LOG), log)
-    const manager = openKilled(root, { acceptLoss: true })
+    writeFileSync(join(logDir, 'orders-2', LOG), log)
+    const manager = openKilled(logDir, { acceptLoss: true })
     expect(openedIn(manager).sort()).toEqual(['orders-1', 'orders-2'])
     expect(manager.logs.get('orders-1')?.log.loadFindings).toHaveLength(1)
     expect(manager.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
     expect(manager.waitingCount).toBe(OTHERS)
     manager.close()
-    expect(diskFileSystem.exists(join(root, '.kafka_cleanshutdown'))).toBe(false)
+    expect(diskFileSystem.exists(join(logDir, '.kafka_cleanshutdown'))).toBe(false)
 
-    const next = openKilled(root)
+    const next = openKilled(logDir)
     while (next.openNext());
     next.close()
-    expect(diskFileSystem.exists(join(root, '.kafka_cleanshutdown'))).toBe(true)
+    expect(diskFileSystem.exists(join(logDir, '.kafka_cleanshutdown'))).toBe(true)
   })
 
   it('do not wait with thousands of leader epochs', () => {
-    const root = killed()
+    const logDir = killed()
     const lines = Array.from({ length: 5000 }, (_, epoch) => `${epoch} ${epoch}\n`)
-    writeFileSync(join(root, 'orders-1', 'leader-epoch-checkpoint'), `0\n5000\n${lines.join('')}`)
-    const manager = openKilled(root)
+    writeFileSync(join(logDir, 'orders-1', 'leader-epoch-checkpoint'), `0\n5000\n${lines.join('')}`)
+    const manager = openKilled(logDir)
     expect(openedIn(manager)).toEqual(['orders-1'])
     manager.close()
   })
 
   it('do not wait if their recovery reads large snapshots, which are small one by one', () => {
-    const root = killed()
+    const logDir = killed()
     for (const offset of ['3', '4'])
       writeFileSync(
-        join(root, 'orders-1', `${offset.padStart(20, '0')}.snapshot`),
+        join(logDir, 'orders-1', `${offset.padStart(20, '0')}.snapshot`),
         Buffer.alloc(3e5),
       )
-    const manager = openKilled(root)
+    const manager = openKilled(logDir)
     expect(openedIn(manager)).toEqual(['orders-1'])
     manager.close()
   })
@@ -242,57 +242,57 @@ describe('the logs of a large root that was not closed', () => {
     ['is empty', (path) => writeFileSync(path, ''), ['orders-1']],
     ['is damaged', (path) => appendFileSync(path, 'x'), ['orders-1']],
   ])('wait only with the snapshot that their recovery begins with: it %s', (_, harm, opened) => {
-    const root = killed()
-    const log = Log.open(join(root, 'orders-1'))
+    const logDir = killed()
+    const log = Log.open(join(logDir, 'orders-1'))
     log.roll()
     append(log)
     log.close()
-    harm(join(root, 'orders-1', `${'2'.padStart(20, '0')}.snapshot`))
-    const manager = openKilled(root)
+    harm(join(logDir, 'orders-1', `${'2'.padStart(20, '0')}.snapshot`))
+    const manager = openKilled(logDir)
     expect(openedIn(manager)).toEqual(opened)
     manager.close()
   })
 
   it('do not wait with a large snapshot at the base of the segment that has the recovery point', () => {
-    const root = killed()
-    const log = Log.open(join(root, 'orders-1'))
+    const logDir = killed()
+    const log = Log.open(join(logDir, 'orders-1'))
     log.roll()
     append(log)
     log.close()
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\norders 1 3\n')
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n1\norders 1 3\n')
     const expired = Array.from({ length: 12_000 }, (_, id) => ({
       ...{ producerId: BigInt(id), producerEpoch: 0, lastSequence: 0, lastOffset: 0n },
       ...{ offsetDelta: 0, timestamp: 5n, coordinatorEpoch: -1, currentTxnFirstOffset: -1n },
     }))
     const path = join(log.dir, `${'2'.padStart(20, '0')}.snapshot`)
     writeSnapshotFile(diskFileSystem, path, [encodeSnapshotEntries(expired)], { sync: false })
-    const manager = openKilled(root)
+    const manager = openKilled(logDir)
     expect(openedIn(manager)).toEqual(['orders-1'])
     manager.close()
   })
 
   it('are not cut if they were damaged after that was checked', () => {
-    const root = killed()
-    const manager = openKilled(root)
-    appendFileSync(join(root, 'orders-1', LOG), 'half a batch')
-    const before = readFileSync(join(root, 'orders-1', LOG))
+    const logDir = killed()
+    const manager = openKilled(logDir)
+    appendFileSync(join(logDir, 'orders-1', LOG), 'half a batch')
+    const before = readFileSync(join(logDir, 'orders-1', LOG))
     expect(manager.logs.get('orders-1')).toBeUndefined()
     expect(manager.offline.get('orders-1')?.error).toMatchObject({
       code: 'KAFKATS_LOSS_NOT_ACCEPTED',
     })
     manager.close()
-    expect(readFileSync(join(root, 'orders-1', LOG))).toEqual(before)
+    expect(readFileSync(join(logDir, 'orders-1', LOG))).toEqual(before)
   })
 })
 
 it('a new log does not find the recovery point of a namesake that waited while checkpoints were written', () => {
-  const root = copy()
-  const manager = open(root)
+  const logDir = copy()
+  const manager = open(logDir)
   for (const partition of [0, 1]) {
     manager.delete([{ topic: 'orders', partition }])
     manager.create({ topic: 'orders', partition }, TOPIC_ID)
   }
-  expect(linesOf(root, 'recovery-point-offset-checkpoint')).not.toContain('orders 1 2')
+  expect(linesOf(logDir, 'recovery-point-offset-checkpoint')).not.toContain('orders 1 2')
   manager.close()
 })
 
@@ -303,15 +303,15 @@ it.each<[string, (path: string) => void, string[]]>([
 ])(
   'a closed log of several segments waits only with its last snapshot: it %s',
   (_, harm, opened) => {
-    const root = copy()
-    const before = LogManager.open(root, { configOf: () => ({}) })
+    const logDir = copy()
+    const before = LogManager.open(logDir, { configOf: () => ({}) })
     const { log } = before.logs.get('orders-1') ?? expect.fail('no log')
     log.roll()
     append(log)
     before.close()
-    harm(join(root, 'orders-1', `${'3'.padStart(20, '0')}.snapshot`))
+    harm(join(logDir, 'orders-1', `${'3'.padStart(20, '0')}.snapshot`))
     const disk = new BeforeLockFileSystem(diskFileSystem)
-    const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), fs: disk }, 0)
+    const manager = LogManager.openBeforeLock(logDir, { configOf: () => ({}), fs: disk }, 0)
     // Without a manager, that log was opened and had something to repair.
     expect(manager === undefined ? ['orders-1'] : [...manager.opened.keys()]).toEqual(opened)
     manager?.abandon()

@@ -4,14 +4,14 @@ import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { findNextBatch, searchBudget } from '../../../src/storage/segments/batch-search.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 test('a search ends in a file of any size that is shorter than it was', () => {
   const builder = new BatchBuilder()
   builder.append(0n, { key: null, value: Buffer.from('a') })
   const [garbage, batch] = [Buffer.alloc(100, 0xff), builder.build()]
   const bytes = Buffer.concat([garbage, batch, garbage])
-  const path = join(temporaryFolder(), 'shortened')
+  const path = join(temporaryDir(), 'shortened')
   for (let size = 0; size <= bytes.length; size++) {
     writeFileSync(path, bytes.subarray(0, size))
     const file = diskFileSystem.open(path, 'read')

@@ -1,10 +1,10 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 it('a read of committed records is short in a segment with very many aborted transactions', () => {
-  const log = Log.open(`${temporaryFolder()}/orders-0`)
+  const log = Log.open(`${temporaryDir()}/orders-0`)
   for (let i = 0; i < 3; i++) {
     const builder = new BatchBuilder()
     builder.append(0n, { key: null, value: Buffer.alloc(900_000) })

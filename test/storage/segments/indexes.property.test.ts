@@ -5,11 +5,11 @@ import { beforeEach, expect, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { OffsetIndex } from '../../../src/storage/segments/offset-index.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 let dir: string
 beforeEach(() => {
-  dir = temporaryFolder()
+  dir = temporaryDir()
 })
 
 const BASE = 1000n

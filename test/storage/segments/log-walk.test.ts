@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { LogWalk, type LogEvent } from '../../../src/storage/segments/log-walk.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const MIB = 1024 * 1024
 const MAX_OFFSET = 0x7fff_ffff_ffff_ffffn
@@ -25,7 +25,7 @@ interface Seen {
 }
 
 function walked(bytes: Buffer, trustSizes = false): Seen[] {
-  const path = join(temporaryFolder(), '00000000000000000000.log')
+  const path = join(temporaryDir(), '00000000000000000000.log')
   writeFileSync(path, bytes)
   const file = diskFileSystem.open(path, 'read')
   let first = 0n

@@ -2,10 +2,10 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../../src/records/record-batch.ts'
 import { Log, MAX_TIMESTAMP } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 it('a search by time unpacks no batch below the log start', () => {
-  const log = Log.open(`${temporaryFolder()}/orders-0`)
+  const log = Log.open(`${temporaryDir()}/orders-0`)
   for (let i = 0; i < 10; i++) {
     const builder = new BatchBuilder({ compressionType: 'gzip' })
     builder.append(5n, { key: null, value: null })
@@ -21,7 +21,7 @@ it('a search by time unpacks no batch below the log start', () => {
 
 /** Each inner list is a batch of these times, and each outer one a segment. */
 function logOf(segments: readonly (readonly (readonly number[])[])[]): Log {
-  const log = Log.open(`${temporaryFolder()}/orders-0`)
+  const log = Log.open(`${temporaryDir()}/orders-0`)
   onTestFinished(() => log.abandon())
   for (const batches of segments) {
     for (const times of batches) {

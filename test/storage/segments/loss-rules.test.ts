@@ -6,10 +6,10 @@ import {
   judgeGap,
   judgeStart,
   type StartFacts,
-  type Verdict,
+  type LossVerdict,
 } from '../../../src/storage/segments/loss-rules.ts'
 
-const textOf = ({ fate, evidence }: Verdict): string => `${fate} ${evidence}`
+const textOf = ({ fate, evidence }: LossVerdict): string => `${fate} ${evidence}`
 
 it.each<[Partial<StartFacts>, string]>([
   [{ isIndexed: true }, 'lost index'],
@@ -106,22 +106,22 @@ const NO_WITNESS: EndFacts = {
   checkpoints: 'none',
   isCommitted: false,
   hasLostSegment: false,
-  isShown: false,
+  hasLaterData: false,
   mayBeCutInBatch: false,
   hasLaterProducer: false,
 }
 
 it.each<[Partial<EndFacts>, string]>([
   [{ wasClosedLater: true }, 'unknown cut-in-batch'],
-  [{ wasClosedLater: true, isShown: true }, 'lost closed'],
+  [{ wasClosedLater: true, hasLaterData: true }, 'lost closed'],
   [{ wasClosedLater: true, hasLaterProducer: true }, 'lost closed'],
   [{ wasClosedLater: true, checkpoints: 'both' }, 'lost closed'],
   [{ wasClosedLater: true, checkpoints: 'both', mayBeCutInBatch: true }, 'unknown cut-in-batch'],
-  [{ isShown: true }, 'unknown index'],
-  [{ isShown: true, hasLostSegment: true }, 'lost index'],
+  [{ hasLaterData: true }, 'unknown index'],
+  [{ hasLaterData: true, hasLostSegment: true }, 'lost index'],
   [{ checkpoints: 'one', isCommitted: true }, 'unknown high-watermark'],
-  [{ checkpoints: 'one', isCommitted: true, isShown: true }, 'lost high-watermark'],
-  [{ checkpoints: 'one', isShown: true }, 'lost closed'],
+  [{ checkpoints: 'one', isCommitted: true, hasLaterData: true }, 'lost high-watermark'],
+  [{ checkpoints: 'one', hasLaterData: true }, 'lost closed'],
 ])('an end with %j is %s', (facts, verdict) => {
   expect(textOf(judgeEnd({ ...NO_WITNESS, ...facts }))).toBe(verdict)
 })

@@ -10,12 +10,12 @@ import {
 } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { OffsetIndex } from '../../../src/storage/segments/offset-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 let dir: string
 let path: string
 beforeEach(() => {
-  dir = temporaryFolder()
+  dir = temporaryDir()
   path = join(dir, '00000000000000000045.index')
 })
 

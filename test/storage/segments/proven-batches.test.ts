@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { BatchScanner, diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 test.each([1, 2, 97, 1009])(
   'checking ahead finds damage in one batch of %i, also after a seek',
@@ -15,11 +15,11 @@ test.each([1, 2, 97, 1009])(
       const bytes = builder.build() ?? Buffer.alloc(0)
       return isIntact ? bytes : bytes.fill(1, bytes.length - 1)
     })
-    const path = join(temporaryFolder(), 'batches.log')
+    const path = join(temporaryDir(), 'batches.log')
     writeFileSync(path, Buffer.concat(batches))
     const file = diskFileSystem.open(path, 'read')
     const scanner = new BatchScanner(file, { read: 'buffered' })
-    const provesNext = (): boolean => scanner.advance() && scanner.provesCrc()
+    const provesNext = (): boolean => scanner.advance() && scanner.hasVerifiedCrc()
     const forwards = batches.map(() => ({ position: scanner.position, isIntact: provesNext() }))
     const backwards = forwards.toReversed().map(({ position }) => {
       scanner.seek(position)

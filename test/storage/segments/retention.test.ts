@@ -2,14 +2,14 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { BatchBuilder, Log } from '../../../src/index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 // What the engine of Kafka 4.1.0 leaves after the same calls.
 test.each([
   ['was there when its age was checked', true, ['.log', '.snapshot', '.timeindex']],
   ['was made by the deletion', false, ['.log', '.snapshot']],
 ])('an empty active segment that %s has the files that Kafka leaves', (_, rolls, suffixes) => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir, { now: () => 10n ** 12n })
   const builder = new BatchBuilder()
   builder.append(1n, {})

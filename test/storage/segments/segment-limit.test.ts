@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, Log } from '../../../src/storage/index.ts'
 import { segmentLimit } from '../../../src/storage/segments/segment-limit.ts'
 import { served } from '../../support/server/served.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 function append(log: Log, count: number, bytes = 0): void {
   for (let i = 0; i < count; i++) {
@@ -18,7 +18,7 @@ it.each<ConfigProperties>([
   { 'segment.bytes': '100' },
   { 'segment.index.bytes': '4', 'index.interval.bytes': '0' },
 ])('a crowded log begins no small segment, and is recovered: %o', (config) => {
-  const dir = `${temporaryFolder()}/orders-0`
+  const dir = `${temporaryDir()}/orders-0`
   const options = { config, hasTooManySegments: (count: number) => count >= 3 }
   const log = Log.open(dir, options)
   append(log, 50)
@@ -31,14 +31,14 @@ it.each<ConfigProperties>([
 
 it('a crowded log begins a segment after 16 MiB', () => {
   const config = { 'segment.ms': '1' }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, hasTooManySegments: () => true })
+  const log = Log.open(`${temporaryDir()}/orders-0`, { config, hasTooManySegments: () => true })
   append(log, 17, 1_000_000)
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 16n])
   log.abandon()
 })
 
 it('a broker opens a log whose segment.index.bytes was lowered below its index', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const config = { 'index.interval.bytes': '0' }
   const first = await served({ dir, topics: { orders: { config } } })
   append(first.logs.logs.get('orders-0')?.log ?? expect.fail('no log'), 20)
@@ -70,7 +70,7 @@ it('far above the limit a log has no share', () => {
 
 it('a large batch, which might be refused, leaves a crowded log no small segment', () => {
   const config = { 'segment.index.bytes': '4', 'max.message.bytes': '20000000' }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, hasTooManySegments: () => true })
+  const log = Log.open(`${temporaryDir()}/orders-0`, { config, hasTooManySegments: () => true })
   append(log, 1)
   append(log, 1, 17_000_000)
   expect(log.segments).toHaveLength(1)

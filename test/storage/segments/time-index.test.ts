@@ -4,12 +4,12 @@ import { beforeEach, expect, test } from 'vitest'
 import { InvalidOffsetError, OffsetOverflowError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 let dir: string
 let path: string
 beforeEach(() => {
-  dir = temporaryFolder()
+  dir = temporaryDir()
   path = join(dir, '00000000000000000045.timeindex')
 })
 

@@ -9,7 +9,7 @@ import {
   abortedTxnAt,
   TransactionIndex,
 } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** Transactions of these lengths whose markers follow each other; one that began at offset 0 stays open for the first `held`. */
 function txnsOf(lengths: readonly number[], held: number): AbortedTxn[] {
@@ -33,7 +33,7 @@ it('a search that passes over chunks finds what one that reads every entry finds
   })
   await fc.assert(
     fc.property(lengths, fc.nat(1000), fc.nat(1000), ranges, (drawn, held, kept, asked) => {
-      const path = `${temporaryFolder()}/0.txnindex`
+      const path = `${temporaryDir()}/0.txnindex`
       const index = TransactionIndex.open(diskFileSystem, path, { baseOffset: 0n, writable: true })
       const check = (txns: readonly AbortedTxn[]): void => {
         for (const [start, length] of asked) {

@@ -16,12 +16,12 @@ import {
   TransactionIndex,
   writeAbortedTxn,
 } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 let path: string
 beforeEach(() => {
-  path = join(temporaryFolder(), '00000000000000000003.txnindex')
+  path = join(temporaryDir(), '00000000000000000003.txnindex')
 })
 
 function open(options: { writable?: boolean; baseOffset?: bigint } = {}): TransactionIndex {
@@ -168,7 +168,7 @@ describe('collecting and truncating', () => {
   })
 
   test('more entries than a call takes arguments', () => {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     Log.open(dir).close()
     const count = 200_000
     const bytes = Buffer.alloc(count * ABORTED_TXN_BYTES)
@@ -269,10 +269,10 @@ describe('a cut of a long index', () => {
     using opening = vi.spyOn(diskFileSystem, 'open')
     opening.mockReturnValueOnce(file)
     const index = open()
-    Array.from(index.survey())
+    Array.from(index.summarizeAll())
     const read = vi.spyOn(file, 'read')
     index.truncateTo(40_000n)
-    Array.from(index.survey())
+    Array.from(index.summarizeAll())
     expect(index.entries).toBe(19_995)
     expect(read.mock.calls.reduce((sum, call) => sum + call[2], 0)).toBeLessThan(100_000)
     index.close()
@@ -285,11 +285,11 @@ describe('a cut of a long index', () => {
       fc.property(strays, offset, offset, offset, (entries, cut, from, to) => {
         const kept = written(2000, new Map(entries)).findIndex((each) => each.lastOffset >= cut)
         const index = open()
-        Array.from(index.survey())
+        Array.from(index.summarizeAll())
         index.truncateTo(cut)
         expect(index.entries).toBe(kept < 0 ? 2000 : kept)
         const [found, expected] = [index, open()].map((each) => {
-          Array.from(each.survey())
+          Array.from(each.summarizeAll())
           const collected = each.collectAbortedTxns(from, to, abortedTxnAt)
           each.close()
           return collected

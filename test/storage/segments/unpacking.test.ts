@@ -15,7 +15,7 @@ import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { BYTES_PER_STEP } from '../../../src/base/concurrency/steps.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const NOW = 1_767_225_600_000n
 const LARGE = Buffer.alloc(BYTES_PER_STEP, 'a')
@@ -24,7 +24,7 @@ afterAll(() => thread.close())
 
 /** With a batch that becomes large, two of its keys written again, and a small batch. */
 function openLog(compressionType: CompressionType, fs: FileSystem = diskFileSystem): Log {
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), {
+  const log = Log.open(join(temporaryDir(), 'orders-0'), {
     fs,
     config: { 'cleanup.policy': 'compact' },
     now: () => NOW,
@@ -89,7 +89,7 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
     [100_000, 0],
     [200_000, 1],
   ])('of %i bytes that unpack to no more is left to the thread %i times', async (bytes, times) => {
-    const log = Log.open(join(temporaryFolder(), 'orders-0'), { now: () => NOW })
+    const log = Log.open(join(temporaryDir(), 'orders-0'), { now: () => NOW })
     const builder = new BatchBuilder({ compressionType: codec })
     builder.append(NOW, { key: null, value: randomBytes(bytes) })
     log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
@@ -127,7 +127,7 @@ describe('a large compressed message of magic 1', () => {
   const wrapper = message(2n, 1, gzipSync(Buffer.concat(inner)))
 
   function openOld(): Log {
-    const dir = join(temporaryFolder(), 'orders-0')
+    const dir = join(temporaryDir(), 'orders-0')
     mkdirSync(dir)
     writeFileSync(join(dir, '00000000000000000000.log'), wrapper)
     return Log.open(dir, { now: () => NOW, cleanShutdown: false })
@@ -195,7 +195,7 @@ test('a compaction in steps reads only what another thread has prefetched', asyn
       })
     }
   }
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), {
+  const log = Log.open(join(temporaryDir(), 'orders-0'), {
     ...{ fs: new Disk(diskFileSystem), config: { 'cleanup.policy': 'compact' }, now: () => NOW },
   })
   for (let i = 0; i < 40; i++) {
@@ -215,7 +215,7 @@ test('a compaction in steps reads only what another thread has prefetched', asyn
 })
 
 test('many small batches are searched for a time in steps, also if their file is removed meanwhile', () => {
-  const log = Log.open(join(temporaryFolder(), 'orders-0'), { now: () => NOW })
+  const log = Log.open(join(temporaryDir(), 'orders-0'), { now: () => NOW })
   const appends = Array.from({ length: 5001 }, (_, i) => {
     const builder = new BatchBuilder()
     builder.append(i < 5000 ? NOW : NOW + 1n, { key: null, value: null })
@@ -239,7 +239,7 @@ test('what is wrong with a large batch is said with its place', async () => {
 })
 
 test('the time indexes of many segments are opened some at a time', () => {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const written = Log.open(dir, { now: () => NOW })
   for (let i = 0n; i < 120n; i++) {
     const builder = new BatchBuilder()

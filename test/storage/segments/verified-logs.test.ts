@@ -50,7 +50,7 @@ it('after the part that is known, recovery checks every checksum', () => {
   const bytes = readFileSync(path)
   const second = bytes.readInt32BE(8) + 12
   const verifiedLogs = new VerifiedLogs()
-  verifiedLogs.learn(path, bytes.length, second)
+  verifiedLogs.recordVerified(path, bytes.length, second)
   flip(path, second + 100)
   expect(recovered(dir, verifiedLogs)).toBe(bytes.readBigInt64BE(second))
 })
@@ -61,7 +61,7 @@ it('keeps the headers of a walk, and the next one needs no other bytes', () => {
   const { keep } = verifiedLogs.walk('a.log', first.length * 2)
   keep(first, 0)
   keep(batchBytes(7n, 300_000), first.length)
-  verifiedLogs.learn('a.log', first.length * 2, first.length)
+  verifiedLogs.recordVerified('a.log', first.length * 2, first.length)
   for (const size of [first.length * 2, first.length]) {
     const { known } = verifiedLogs.walk('a.log', size)
     expect(known.headerAt(0)).toEqual(first.subarray(0, 61))

@@ -6,9 +6,9 @@ it('frees the bytes of a job when it has ended', () => {
   const ends: unknown[] = []
   const loop = new SendfileLoop({
     calls: { sendFile: () => 0, sendBytes: (_, { length }) => length, poll: () => undefined },
-    bell: -1,
-    nextOrder: () => undefined,
-    tell: ({ outcome, bytesSent }) => ends.push([outcome, bytesSent]),
+    wakeFd: -1,
+    nextCommand: () => undefined,
+    onJobEnd: ({ outcome, bytesSent }) => ends.push([outcome, bytesSent]),
   })
   for (const [id, part] of [sent, cancelled].entries())
     loop.take({ kind: 'send', id, socket: -1, parts: [part] })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts'
 import { openDescriptors, openedSince } from '../../support/descriptors.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
 
 /** Threads that go wrong, as they could: before they are ready, and at work. */
@@ -17,7 +17,7 @@ afterEach(async () => {
 })
 
 function openFile(size = 100): number {
-  const path = join(temporaryFolder(), 'file')
+  const path = join(temporaryDir(), 'file')
   writeFileSync(path, Buffer.alloc(size))
   const fd = openSync(path, 'r')
   toClose.push(() => {
@@ -41,7 +41,7 @@ it('one that dies at work ends its jobs and frees their descriptors', async () =
   for (const job of jobs) {
     expect(await job?.end).toMatchObject({ outcome: 'died', cause: { message: 'no luck' } })
   }
-  expect(thread?.isOver).toBe(true)
+  expect(thread?.hasEnded).toBe(true)
   expect(thread?.send(fdOf(socket), [])).toBeUndefined()
   expect(openedSince(before)).toEqual([])
 })
@@ -53,7 +53,7 @@ it.each([
 ])('one that %s is not ready', async (_, code) => {
   const thread = SendfileThread.start(entry(code))
   expect(await thread?.ready).toBe(false)
-  expect(thread?.isOver).toBe(true)
+  expect(thread?.hasEnded).toBe(true)
 })
 
 it('refuses descriptors that are closed, or that a call would wait for', async () => {

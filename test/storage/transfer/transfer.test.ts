@@ -18,7 +18,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile } from '../../../src/storage/files/file-system.ts'
 import { canSendfile, transfer } from '../../../src/storage/transfer/transfer.ts'
 import { openDescriptors } from '../../support/descriptors.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { IS_LINUX } from '../../linux-tests.ts'
 
 const MIB = 1024 * 1024
@@ -31,7 +31,7 @@ afterEach(() => {
 /** A socket of ours and the other end of it, which reads nothing by itself. */
 async function socketPair(kind: 'tcp' | 'unix' = 'tcp'): Promise<{ ours: Socket; peer: Socket }> {
   const server = createServer({ pauseOnConnect: true })
-  const path = join(temporaryFolder(), 's')
+  const path = join(temporaryDir(), 's')
   server.listen(kind === 'unix' ? { path } : { port: 0, host: '127.0.0.1' })
   await once(server, 'listening')
   const ours =
@@ -49,7 +49,7 @@ async function socketPair(kind: 'tcp' | 'unix' = 'tcp'): Promise<{ ours: Socket;
 }
 
 function fileOf(bytes: Uint8Array): OpenFile {
-  const path = join(temporaryFolder(), '00000000000000000000.log')
+  const path = join(temporaryDir(), '00000000000000000000.log')
   writeFileSync(path, bytes)
   const file = diskFileSystem.open(path, 'read')
   toClose.push(() => {

@@ -2,19 +2,19 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
-import { backupFolderIn, BackupFileSystem } from '../../../src/storage/writer/backup-file-system.ts'
+import { backupDirIn, BackupFileSystem } from '../../../src/storage/writer/backup-file-system.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OverlayFileSystem } from '../../../src/storage/files/overlay-file-system.ts'
-import { folderBytes, restored } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes, restored } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 const LOG = '00000000000000000000.log'
 const INDEX = '00000000000000000000.index'
 
 function partition(): string {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   writeFileSync(join(dir, LOG), 'abcdefghij'.repeat(10_000))
   writeFileSync(join(dir, INDEX), '0123456789')
   writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n0\n')
@@ -82,11 +82,11 @@ describe('what a change takes away can be put back', () => {
     ],
   ])('%s', (_what, change) => {
     const dir = partition()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const fs = keeping(dir)
     fs.keepAhead(plan((overlay) => change(overlay, dir)).changes(), () => 'because')
     change(fs, dir)
-    expect(folderBytes(dir)).not.toEqual(before)
+    expect(dirBytes(dir)).not.toEqual(before)
     const backup = fs.finish()
     expect(backup).toBe(join(dir, 'kafkats-cut-now'))
     expect(restored(dir, backup ?? '')).toEqual(before)
@@ -112,7 +112,7 @@ describe('what a change takes away can be put back', () => {
 describe('what is known beforehand', () => {
   it('takes no space for a removed file, and only the tail of a cut log', () => {
     const dir = partition()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const change = (fs: FileSystem): void => {
       cut(fs, join(dir, LOG), 99_990)
       fs.remove(join(dir, INDEX))
@@ -150,7 +150,7 @@ describe('what is known beforehand', () => {
 
   it('is copied if the file is cut before it is removed: a link would be cut with it', () => {
     const dir = partition()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const change = (fs: FileSystem): void => {
       cut(fs, join(dir, LOG), 10)
       fs.remove(join(dir, LOG))
@@ -164,7 +164,7 @@ describe('what is known beforehand', () => {
   it('is not kept if it is zeros, but the manifest records it', () => {
     const dir = partition()
     writeFileSync(join(dir, LOG), Buffer.alloc(5000))
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const change = (fs: FileSystem): void => cut(fs, join(dir, LOG), 100)
     const fs = keeping(dir)
     fs.keepAhead(plan(change).changes(), () => 'because')
@@ -176,7 +176,7 @@ describe('what is known beforehand', () => {
 
   it('stops before any change if there is no space, and leaves no files', () => {
     const dir = partition()
-    const before = folderBytes(dir)
+    const before = dirBytes(dir)
     const full: FileSystem = {
       ...diskFileSystem,
       open(path, mode) {
@@ -203,15 +203,15 @@ describe('what is known beforehand', () => {
     expect(() => {
       fs.keepAhead(plan(change).changes(), () => 'because')
     }).toThrow(StorageIoError)
-    expect(folderBytes(dir)).toEqual(before)
+    expect(dirBytes(dir)).toEqual(before)
     expect(existsSync(join(dir, 'kafkats-cut-now'))).toBe(false)
   })
 })
 
 it('finds a name for the directory that is free', () => {
-  const dir = temporaryFolder()
-  const first = backupFolderIn(diskFileSystem, dir, 1767225600123n)
+  const dir = temporaryDir()
+  const first = backupDirIn(diskFileSystem, dir, 1767225600123n)
   expect(first).toBe(join(dir, 'kafkats-cut-20260101T000000Z'))
   diskFileSystem.makeDirectory(first)
-  expect(backupFolderIn(diskFileSystem, dir, 1767225600123n)).toBe(`${first}-2`)
+  expect(backupDirIn(diskFileSystem, dir, 1767225600123n)).toBe(`${first}-2`)
 })

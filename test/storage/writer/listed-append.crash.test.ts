@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { appendToRoot } from '../../../src/operations/append/root.ts'
-import { ListedAppend, takeBackRepeated, unfinishedIn } from '../../../src/storage/index.ts'
+import { appendToLogDir } from '../../../src/operations/append/root.ts'
+import { JournaledAppend, rollBackSameCommand, journalsIn } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 import { INDEX_CONFIG, NOW } from '../../support/folders/written-replicas.ts'
 import { rowOf } from '../../support/input.ts'
 import { isTaken } from '../../support/part.ts'
 
-const ROOT = temporaryFolder()
+const ROOT = temporaryDir()
 const COMMAND = 'import rows.csv'
 const LOSSES = [
   { data: 'none', names: 'all' },
@@ -25,15 +25,15 @@ async function append(
   partitions: readonly string[],
   rounds: number,
 ): Promise<void> {
-  const listed = new ListedAppend(fs, { root: ROOT }, COMMAND)
-  const { failure } = await appendToRoot(
+  const listed = new JournaledAppend(fs, { logDir: ROOT }, COMMAND)
+  const { failure } = await appendToLogDir(
     ROOT,
     'as-exported',
     {
       config: { ...INDEX_CONFIG, 'segment.bytes': '600' },
       now: () => NOW,
       fs: listed,
-      listed,
+      journal: listed,
       command: 'import',
       brokerIsStopped: true,
       compressionType: 'none',
@@ -78,7 +78,7 @@ test('after a power loss at any operation an append is whole, or can be taken ba
   const whole = segmentsOf(fs)
   let unfinishedCount = 0
   for (const [after, when] of crashes) {
-    if (unfinishedIn(after, ROOT).length === 0) {
+    if (journalsIn(after, ROOT).length === 0) {
       expect([before, whole], when).toContainEqual(segmentsOf(after))
       continue
     }
@@ -86,7 +86,7 @@ test('after a power loss at any operation an append is whole, or can be taken ba
     // The locks name this process, which a power loss would have ended.
     for (const path of filesBelow(after, ROOT))
       if (path.endsWith('.lock')) after.open(path, 'read-write').truncate(0)
-    expect(takeBackRepeated(after, ROOT, COMMAND, {}), when).toBe(true)
+    expect(rollBackSameCommand(after, ROOT, COMMAND, {}), when).toBe(true)
     const again = after.powerLoss({ data: 'none', names: 'none', seed: 0 })
     expect(segmentsOf(again), when).toEqual(before)
     expect(again.list(ROOT), when).toEqual(['t-0', 't-1'])

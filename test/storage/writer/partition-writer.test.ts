@@ -6,8 +6,8 @@ import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { diskFileSystem, LogManager, PartitionWriter } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { folderBytes } from '../../support/folders/repaired.ts'
-import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/folders/repaired.ts'
+import { temporaryDir } from '../../support/folders/temporary.ts'
 
 /** As for somebody who may write in the directories of another user. */
 class NotOwner extends ForwardingFileSystem {
@@ -17,24 +17,24 @@ class NotOwner extends ForwardingFileSystem {
 }
 
 it('leaves a directory of another user as it was, but for its times, if nothing was appended', () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = folderBytes(root)
-  const writer = PartitionWriter.open(join(root, 'orders-none-0'), {
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirBytes(logDir)
+  const writer = PartitionWriter.open(join(logDir, 'orders-none-0'), {
     fs: new NotOwner(diskFileSystem),
     keepCutsFor: 'append',
   })
-  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(false)
+  expect(existsSync(join(logDir, '.kafka_cleanshutdown'))).toBe(false)
   writer.discard()
-  expect(folderBytes(root)).toEqual(before)
+  expect(dirBytes(logDir)).toEqual(before)
 })
 
 it('lowers the recovery point of the log directory before it recovers from a lower one, unless it is refused', () => {
-  const root = temporaryFolder()
-  const logs = LogManager.open(root, { configOf: () => ({}) })
+  const logDir = temporaryDir()
+  const logs = LogManager.open(logDir, { configOf: () => ({}) })
   const { log } = logs.create({ topic: 'orders', partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw')
   log.truncateFullyAndStartAt(5n)
   logs.close()
-  const path = join(root, 'recovery-point-offset-checkpoint')
+  const path = join(logDir, 'recovery-point-offset-checkpoint')
   const noted = (): string => readFileSync(path, 'utf8')
   const open = (): PartitionWriter =>
     PartitionWriter.open(log.dir, { cleanShutdown: false, recoveryPoint: 0n })

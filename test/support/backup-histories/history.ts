@@ -8,7 +8,7 @@ import Export from '../../../src/commands/export.ts'
 import Mirror from '../../../src/commands/mirror.ts'
 import Restore from '../../../src/commands/restore.ts'
 import { seededRandom } from '../fault-file-system.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { adminOf } from '../follower.ts'
 import { newTarget, offsetsIn, recordsIn } from '../restore.ts'
 import { type CommandRun, runCommand } from '../run-command.ts'
@@ -62,7 +62,7 @@ export class History {
   readonly #live: Target
   readonly #admin: Admin
   readonly #keeps: boolean
-  readonly #backup = join(temporaryFolder(), 'backup')
+  readonly #backup = join(temporaryDir(), 'backup')
   readonly #mirrored = new KeptRecords()
   /** The topics that a mirror was run for. */
   readonly #ledgers = new Set<Ledger>()
@@ -291,7 +291,7 @@ export class History {
 }
 
 function newExport() {
-  const file = join(temporaryFolder(), 't.ndjson')
+  const file = join(temporaryDir(), 't.ndjson')
   return { file, kept: new KeptRecords(), ledgers: new Set<Ledger>(), rows: [] as Entry[] }
 }
 

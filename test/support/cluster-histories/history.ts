@@ -6,7 +6,7 @@ import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { ClusterOptions, TestCluster } from '../../../src/server/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf } from '../kafka/test-cluster.ts'
 import { PRODUCE } from '../server/byte-requests.ts'
 import { RawClient } from '../server/raw-client.ts'
@@ -50,7 +50,7 @@ export class History {
       'log.cleaner.enable': 'false',
     }
     const topics = { orders: { ...orders, config } }
-    return new History(await clusterOf({ dir: temporaryFolder(), topics, brokerConfig }))
+    return new History(await clusterOf({ dir: temporaryDir(), topics, brokerConfig }))
   }
 
   /** Sends one batch, and waits until the running replicas have it. */

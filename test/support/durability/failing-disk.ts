@@ -1,7 +1,7 @@
 /** Makes syncs of the real file system fail as they do on Linux, and shows what a power cut would then leave. */
 import fs from 'node:fs'
 import { join, relative } from 'node:path'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { type Event, eventsOf, type Node } from './watch.ts'
 
 export interface PowerCut {
@@ -24,17 +24,17 @@ export async function onFailingDisk(
   isFailing: (path: string, isWholeDisk: boolean) => boolean,
   work: () => Promise<unknown> | void,
 ): Promise<PowerCut> {
-  const root = fs.realpathSync(dir)
-  const events = await eventsOf(root, { withBytes: true, isFailing }, work)
+  const logDir = fs.realpathSync(dir)
+  const events = await eventsOf(logDir, { withBytes: true, isFailing }, work)
   const disk = diskAfter(events)
-  const [cachedRoot, ...cached] = events.at(-1)?.nodes ?? []
-  const copy = temporaryFolder()
-  const stored = new Map(copyOut(disk, cachedRoot?.inode ?? '', copy, ''))
+  const [cachedLogDir, ...cached] = events.at(-1)?.nodes ?? []
+  const copy = temporaryDir()
+  const stored = new Map(copyOut(disk, cachedLogDir?.inode ?? '', copy, ''))
   const unsynced = cached
     .filter(({ names }) => names === undefined)
-    .map((node) => [relative(root, node.path), contentOf(node)] as const)
+    .map((node) => [relative(logDir, node.path), contentOf(node)] as const)
     .filter(([path, content]) => !isSame(content, stored.get(path)))
-  const names = new Set(cached.map(({ path }) => relative(root, path)))
+  const names = new Set(cached.map(({ path }) => relative(logDir, path)))
   const removed = [...stored.keys()].filter((path) => !names.has(path))
   const paths = [...unsynced.map(([path]) => path), ...removed]
   return { dir: copy, unsynced: paths.filter((path) => !path.includes('.lock')) }
@@ -106,18 +106,18 @@ function diskAfter(events: readonly Event[]): Disk {
 function* copyOut(
   disk: Disk,
   inode: string,
-  root: string,
+  logDir: string,
   path: string,
 ): Generator<[string, Content]> {
   const stored = disk.get(inode) ?? EMPTY
   if ('names' in stored) {
-    fs.mkdirSync(join(root, path), { recursive: true })
+    fs.mkdirSync(join(logDir, path), { recursive: true })
     for (const [name, its] of Object.entries(stored.names))
-      yield* copyOut(disk, its, root, join(path, name))
+      yield* copyOut(disk, its, logDir, join(path, name))
     return
   }
-  fs.writeFileSync(join(root, path), stored.data)
-  fs.truncateSync(join(root, path), stored.size)
+  fs.writeFileSync(join(logDir, path), stored.data)
+  fs.truncateSync(join(logDir, path), stored.size)
   yield [path, stored]
 }
 

@@ -5,12 +5,12 @@ import threads from 'node:worker_threads'
 import { expect, it } from 'vitest'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { unsyncedBy } from './watch.ts'
 
 /** The work gets a directory with the file `old`. */
 async function found(work: (at: (name: string) => string) => unknown): Promise<string[]> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   fs.writeFileSync(join(dir, 'old'), 'old')
   const { unsynced } = await unsyncedBy(dir, async () => {
     await work((name) => join(dir, name))
@@ -54,7 +54,7 @@ it('counts a sync in another thread once it has ended, for what was there at its
   const change = (isLate: boolean) =>
     found(async (at) => {
       if (!isLate) fs.rmSync(at('old'))
-      const synced = diskFileSystem.syncDirectoryAside?.(at('.'))
+      const synced = diskFileSystem.syncDirectoryInBackground?.(at('.'))
       if (isLate) fs.rmSync(at('old'))
       await synced
     })

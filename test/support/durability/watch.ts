@@ -9,7 +9,7 @@ import {
   OWN_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../../src/storage/index.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 
 /** A file with its content, or a directory with the inode of each name. */
 export interface Node {
@@ -77,10 +77,10 @@ export async function unsyncedBy(
   dir: string,
   work: (report: (moment: string) => void) => Promise<unknown> | void,
 ): Promise<{ unsynced: Unsynced[]; hasChanged: boolean }> {
-  const root = realpathSync(dir)
-  const events = await eventsOf(root, { claims: Object.keys(CLAIMS) }, work)
+  const logDir = realpathSync(dir)
+  const events = await eventsOf(logDir, { claims: Object.keys(CLAIMS) }, work)
   return {
-    unsynced: judged(events, root),
+    unsynced: judged(events, logDir),
     hasChanged: JSON.stringify(events[0]?.nodes) !== JSON.stringify(events.at(-1)?.nodes),
   }
 }
@@ -90,13 +90,13 @@ export async function unsyncedBy(
  * @param order see `record`
  */
 export async function eventsOf(
-  root: string,
+  logDir: string,
   order: object,
   work: (report: (moment: string) => void) => Promise<unknown> | void,
 ): Promise<Event[]> {
-  const journal = join(temporaryFolder(), 'journal')
+  const journal = join(temporaryDir(), 'journal')
   const native = packagedFile(`packages/linux/prebuilt/linux-${process.arch}.node`)
-  const recorder = record({ root, journal, native, claims: [], ...order })
+  const recorder = record({ root: logDir, journal, native, claims: [], ...order })
   const report = (moment: string): void => recorder.note({ kind: 'report', moment })
   try {
     recorder.note({ kind: 'sync', begun: 0 })
@@ -109,13 +109,14 @@ export async function eventsOf(
   return lines.map((line) => JSON.parse(line) as Event)
 }
 
-function judged(events: readonly Event[], root: string): Unsynced[] {
+function judged(events: readonly Event[], logDir: string): Unsynced[] {
   const durable = new Map<string, Node & { begun: number }>()
   const found: Unsynced[] = []
   const check = (moment: string, nodes: readonly Node[], paths = /./): void => {
     for (const node of nodes) {
       for (const [what, path] of differences(node, durable.get(node.inode)))
-        if (paths.test(`${what} ${path}`)) found.push({ moment, what, path: relative(root, path) })
+        if (paths.test(`${what} ${path}`))
+          found.push({ moment, what, path: relative(logDir, path) })
     }
   }
   for (const event of events) {

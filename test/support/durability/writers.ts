@@ -14,8 +14,8 @@ import { expect, vi } from 'vitest'
 import { logFileName } from '../../../src/storage/index.ts'
 import { commandClasses } from '../command-classes.ts'
 import { FIXTURES } from '../fixtures.ts'
-import { smallRoot } from '../folders/small-root.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { smallLogDir } from '../folders/small-root.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { threeNodes } from '../folders/three-nodes.ts'
 import { flip, logsOf, nth, removeSegment, storedBatches } from '../folders/written-replicas.ts'
 import { addressOf, source } from '../mirrored.ts'
@@ -42,7 +42,7 @@ export async function run(dir: string, line: string): Promise<void> {
 export type Step = string | ((dir: string) => unknown)
 
 export async function prepared(steps: readonly Step[]): Promise<string> {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const step of steps) await (typeof step === 'string' ? run(dir, step) : step(dir))
   return dir
 }
@@ -70,7 +70,7 @@ export const lostSegment =
   (dir) =>
     removeSegment(nth(logsOf(join(dir, name)), index))
 
-const ORIGINAL = smallRoot()
+const ORIGINAL = smallLogDir()
 export const DATA = copied(ORIGINAL, 'data')
 const REPLICA = copied(ORIGINAL, 'replica')
 /** A partition directory outside any log directory. */
@@ -232,7 +232,7 @@ export const LINES: readonly (readonly [string, ...Step[]])[] = [
 ]
 
 export async function mirrored() {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const broker = await source({ dir: join(await prepared([DATA]), 'data') })
   const line = `mirror @/backup --once --keep=0 --bootstrap-server=${addressOf(broker)}`
   await run(dir, line)
@@ -240,7 +240,7 @@ export async function mirrored() {
 }
 
 export async function serve(dir: string, words: string): Promise<void> {
-  const ready = join(temporaryFolder(), 'ready')
+  const ready = join(temporaryDir(), 'ready')
   const running = run(dir, `serve ${words} --listen=127.0.0.1:0 --ready-file '${ready}'`)
   await Promise.race([
     running,

@@ -31,7 +31,7 @@ export function unknowable({
 }
 
 /** A partition directory in memory, of which one bit is read wrong. */
-export class FlippedFolder {
+export class FlippedDir {
   readonly #dir: string
   readonly #files: ReadonlyMap<string, Buffer>
   readonly #known: ReadonlySet<string>

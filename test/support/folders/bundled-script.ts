@@ -2,7 +2,7 @@ import { build, type Plugin } from 'esbuild'
 import { readFileSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -38,7 +38,7 @@ export async function bundledScript(script: string): Promise<string> {
 export async function bundledScripts(
   scripts: readonly string[],
 ): Promise<(script: string) => string> {
-  const outdir = temporaryFolder()
+  const outdir = temporaryDir()
   symlinkSync(join(ROOT, 'node_modules'), join(outdir, 'node_modules'), 'dir')
   const stemOf = (script: string): string => join(basename(script, '.ts'), 'script')
   await build({

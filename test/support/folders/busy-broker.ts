@@ -16,7 +16,7 @@ import { CLEAN_SHUTDOWN_NAME, logFileName, snapshotFileName } from '../../../src
 import { FIXTURES } from '../fixtures.ts'
 import { appendCopies } from './metadata-topic.ts'
 import { type NumberedBatch, numberedBatch, recordsOf, writeNumberedLog } from './numbered-log.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 import { adopt } from '../whole-steps.ts'
 
 /** A group in the offsets of the fixture reads this topic. */
@@ -56,7 +56,7 @@ const inPartition = (home: string, name = ''): string => join(home, 'd1', PARTIT
 
 /** The files of a closed partition with these segments, by name. */
 function filesOf(segments: readonly (readonly NumberedBatch[])[]): Map<string, Buffer> {
-  const dir = writeNumberedLog(join(temporaryFolder(), PARTITION), segments)
+  const dir = writeNumberedLog(join(temporaryDir(), PARTITION), segments)
   return new Map(readdirSync(dir).map((name) => [name, readFileSync(join(dir, name))]))
 }
 
@@ -85,9 +85,9 @@ function replace(path: string, text: string): void {
 
 /** Gives the partition an offset in the checkpoints of a log directory, or takes its line out. */
 const checkpointing =
-  (root: string, names: readonly string[], offset?: number) => (home: string) => {
+  (logDir: string, names: readonly string[], offset?: number) => (home: string) => {
     for (const name of names) {
-      const path = join(home, root, `${name}-offset-checkpoint`)
+      const path = join(home, logDir, `${name}-offset-checkpoint`)
       const old = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(2, -1) : []
       const lines = old.filter((line) => !line.startsWith(`${TOPIC} 0 `))
       if (offset !== undefined) lines.push(`${TOPIC} 0 ${offset}`)
@@ -98,7 +98,7 @@ const ENDS = ['recovery-point', 'replication']
 
 /** @param isCompacted the topic is compacted, and not only deleted */
 export function busyBroker(isCompacted: boolean): string {
-  const [home, from] = [temporaryFolder(), temporaryFolder()]
+  const [home, from] = [temporaryDir(), temporaryDir()]
   const dirs = [
     writeNumberedLog(join(from, PARTITION), SEGMENTS),
     writeNumberedLog(join(from, 'other-0'), [[plain(0)]]),

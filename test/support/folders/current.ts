@@ -1,7 +1,7 @@
 /** Does the work with this folder as the current directory. */
-export async function inFolder<T>(folder: string, work: () => Promise<T>): Promise<T> {
+export async function inDir<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const before = process.cwd()
-  process.chdir(folder)
+  process.chdir(dir)
   try {
     return await work()
   } finally {

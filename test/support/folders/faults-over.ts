@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { lookingLines, lookingRootLines } from '../command-lines.ts'
-import { folderState } from './state.ts'
+import { lookingLines, lookingLogDirLines } from '../command-lines.ts'
+import { dirState } from './state.ts'
 import { type CommandRun, runCommand } from '../run-command.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../../fixtures', import.meta.url))
@@ -27,7 +27,7 @@ export function rootsIn(dir: string): string[] {
 }
 
 /** Unpacks the directories that people reported, and returns those that hold partitions. */
-export function reportedRoots(unpacked: string): string[] {
+export function reportedLogDirs(unpacked: string): string[] {
   const cases = join(FIXTURES, 'cases')
   cpSync(cases, unpacked, { recursive: true })
   for (const name of readdirSync(cases).filter((each) => each.endsWith('.tar.gz'))) {
@@ -49,10 +49,10 @@ function changedNames(
  * Lets some commands look at a log directory, and recovers one of its partitions. Returns what may not be: see
  * `test/campaigns/neighbour-campaign.ts`.
  */
-export async function faultsOver(root: string, random: () => number): Promise<string[]> {
+export async function faultsOver(logDir: string, random: () => number): Promise<string[]> {
   const faults: string[] = []
-  const partitions = readdirSync(root).filter((name) => /-\d+$/.test(name))
-  const partition = join(root, partitions[Math.floor(random() * partitions.length)] ?? '')
+  const partitions = readdirSync(logDir).filter((name) => /-\d+$/.test(name))
+  const partition = join(logDir, partitions[Math.floor(random() * partitions.length)] ?? '')
   const ask = async (line: readonly string[]): Promise<CommandRun> => {
     const answer = await run(line)
     const told = answer.stderr.trim().split('\n')[0] ?? ''
@@ -61,12 +61,12 @@ export async function faultsOver(root: string, random: () => number): Promise<st
     if (isUnexpected || !isKnown) faults.push(`${line.join(' ')}: ${answer.exitStatus} ${told}`)
     return answer
   }
-  const before = folderState(root)
-  const lines = [...lookingLines(partition, INTACT), ...lookingRootLines(root)]
+  const before = dirState(logDir)
+  const lines = [...lookingLines(partition, INTACT), ...lookingLogDirLines(logDir)]
   for (const line of lines) {
     if (random() > 0.4) continue
     await ask(line)
-    const changed = changedNames(before, folderState(root))
+    const changed = changedNames(before, dirState(logDir))
     if (changed.length > 0) faults.push(`${line.join(' ')} changed ${changed.join(', ')}`)
   }
   const { exitStatus: verdict } = await ask(['verify', partition])
@@ -78,7 +78,7 @@ export async function faultsOver(root: string, random: () => number): Promise<st
   const writer = writers[Math.floor(random() * writers.length)] ?? []
   const written = await ask(writer)
   if (written.exitStatus !== 0) {
-    const changed = changedNames(before, folderState(root))
+    const changed = changedNames(before, dirState(logDir))
     // `reindex` rebuilds what it can, says so, and then exits with 3 for a log that needs another repair.
     const isReported = writer[0] === 'reindex' && /\d+ files? changed/.test(written.stdout)
     if (changed.length > 0 && !isReported) {

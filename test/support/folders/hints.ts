@@ -8,7 +8,7 @@ import Reindex from '../../../src/commands/reindex.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
 import { parseJsonExact } from '../../../src/render/json.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 import { runCommand, shellWords } from '../run-command.ts'
 import { partitionsIn } from './unservable.ts'
 
@@ -18,7 +18,7 @@ const COMMANDS = new Map<string, typeof Recover | typeof Reindex | typeof Adopt>
   ['reindex', Reindex],
 ])
 /** Names that stand for a directory which is not there yet. */
-const NEW_FOLDERS = ['DIR', 'NEW']
+const NEW_DIRS = ['DIR', 'NEW']
 /** What a reader puts in place of a word of a hint. */
 const WORDS: Readonly<Record<string, string>> = { N: '1', ID: 'ckmGzLGRTFqDZNZ2RXHV2A' }
 
@@ -30,9 +30,9 @@ const WORDS: Readonly<Record<string, string>> = { N: '1', ID: 'ckmGzLGRTFqDZNZ2R
  * @returns how many commands were run, and those that did not work
  */
 export async function followHints(
-  folder: string,
+  dir: string,
 ): Promise<{ readonly followed: number; readonly failed: readonly string[] }> {
-  const trial = new Trial(folder)
+  const trial = new Trial(dir)
   const { copy } = trial
   trial.prepare()
   const failed: string[] = []
@@ -62,11 +62,11 @@ export async function followHints(
  * Does what `reindex`, `recover`, `read` and `copy` say on stderr about each partition, each command on a fresh copy. It works if it ends with
  * status 0, or has repaired something beside other damage, and removes no valid record.
  */
-export async function followPrintedHints(folder: string): Promise<readonly string[]> {
-  const trial = new Trial(folder)
+export async function followPrintedHints(dir: string): Promise<readonly string[]> {
+  const trial = new Trial(dir)
   const { copy } = trial
   const failed: string[] = []
-  for (const partition of partitionsIn(folder)) {
+  for (const partition of partitionsIn(dir)) {
     const dir = join(copy, partition)
     const tried = new Set<string>()
     for (const by of [Reindex, Recover, Read, Copy]) {
@@ -92,17 +92,17 @@ const RECURSIVE = { recursive: true, force: true } as const
 /** A copy of a directory, on which commands are tried, each as if it were the first. */
 class Trial {
   readonly #folder: string
-  readonly #parent = temporaryFolder()
+  readonly #parent = temporaryDir()
   readonly copy = join(this.#parent, 'copy')
   /** `adopt` leaves the copy as it is, and makes this directory. */
   readonly adopted = join(this.#parent, 'NEW')
 
-  constructor(folder: string) {
-    this.#folder = folder
+  constructor(dir: string) {
+    this.#folder = dir
   }
 
   prepare(): void {
-    for (const name of ['copy', ...NEW_FOLDERS]) rmSync(join(this.#parent, name), RECURSIVE)
+    for (const name of ['copy', ...NEW_DIRS]) rmSync(join(this.#parent, name), RECURSIVE)
     cpSync(this.#folder, this.copy, RECURSIVE)
   }
 
@@ -111,7 +111,7 @@ class Trial {
     argv: readonly string[],
   ): ReturnType<typeof runCommand> {
     this.prepare()
-    const given = argv.map((word) => (NEW_FOLDERS.includes(word) ? join(this.#parent, word) : word))
+    const given = argv.map((word) => (NEW_DIRS.includes(word) ? join(this.#parent, word) : word))
     return runCommand(command, given)
   }
 }
@@ -124,16 +124,16 @@ async function findingsIn(path: string): Promise<readonly Finding[]> {
 /** The command lines of a hint; one without a path is for the directory that the finding is about. */
 function commandsIn(
   { hint = '', file }: Pick<Finding, 'hint' | 'file'>,
-  root: string,
+  logDir: string,
 ): readonly string[][] {
   return [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)]
     // These directories have no replica. The tests of "recover --from" follow that hint.
     .filter(([line]) => !line.includes('--from REPLICA'))
-    .map(([, line = '', onRoot]) => {
+    .map(([, line = '', onLogDir]) => {
       const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
       if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]
-      const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
-      const partition = isFolder ? file : dirname(file)
-      return [name, onRoot === undefined ? partition : root, ...words]
+      const isDirectory = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
+      const partition = isDirectory ? file : dirname(file)
+      return [name, onLogDir === undefined ? partition : logDir, ...words]
     })
 }

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
 import { metadataBatch } from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../../src/internal-topics/metadata/log.ts'
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
 import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
 import { readMetadataRecord } from '../one-record.ts'
@@ -11,8 +11,8 @@ import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/stor
 type VersionedRecord = MetadataRecord & { readonly version: number }
 
 /** Appends to the metadata log of a stopped node. */
-export function appendRecords(root: string, records: readonly VersionedRecord[]): void {
-  const dir = join(root, METADATA_FOLDER)
+export function appendRecords(logDir: string, records: readonly VersionedRecord[]): void {
+  const dir = join(logDir, METADATA_DIR_NAME)
   const log = join(dir, logFileName(0n))
   let place = { baseOffset: 0n, epoch: 0, timestamp: 0n }
   walkMetadataFile(diskFileSystem, log, 0n, (batch) => {
@@ -28,29 +28,34 @@ export function appendRecords(root: string, records: readonly VersionedRecord[])
 
 /** Appends to the metadata log of a stopped node: the records that `copyOf` makes of others. */
 export function appendCopies(
-  root: string,
+  logDir: string,
   copyOf: (record: MetadataRecord) => MetadataRecord | undefined,
 ): void {
   const copies: VersionedRecord[] = []
-  walkMetadataFile(diskFileSystem, join(root, METADATA_FOLDER, logFileName(0n)), 0n, (batch) => {
-    for (const { value } of batch.isControl ? [] : batch.records()) {
-      const { version, ...record } = readMetadataRecord(value ?? Buffer.alloc(0))
-      const copy = copyOf(record)
-      if (copy !== undefined) copies.push({ ...copy, version })
-    }
-  })
-  appendRecords(root, copies)
+  walkMetadataFile(
+    diskFileSystem,
+    join(logDir, METADATA_DIR_NAME, logFileName(0n)),
+    0n,
+    (batch) => {
+      for (const { value } of batch.isControl ? [] : batch.records()) {
+        const { version, ...record } = readMetadataRecord(value ?? Buffer.alloc(0))
+        const copy = copyOf(record)
+        if (copy !== undefined) copies.push({ ...copy, version })
+      }
+    },
+  )
+  appendRecords(logDir, copies)
 }
 
 /** Lets the metadata log of a log directory that was closed in order have a topic with the partitions of another. */
 export function copyTopicInMetadata(
-  root: string,
+  logDir: string,
   from: string,
   to: { readonly name: string; readonly topicId: string },
 ): void {
   const { name, topicId } = to
   let fromId: string | undefined
-  appendCopies(root, ({ type, value }) => {
+  appendCopies(logDir, ({ type, value }) => {
     if (type === 'TopicRecord' && value.name === from) {
       fromId = value.topicId
       return { type, value: { ...value, name, topicId } }

@@ -156,20 +156,20 @@ function filesIn(dir: string): string[] {
 }
 
 /** Harms up to three files of a log directory and its partitions. Returns what was done. */
-export function makeNeighbour(root: string, random: Random): string[] {
+export function makeNeighbour(logDir: string, random: Random): string[] {
   const dice = new Dice(random)
   return Array.from({ length: 1 + dice.below(3) }, () => {
-    const folders = readdirSync(root, { withFileTypes: true }).filter((entry) =>
+    const directories = readdirSync(logDir, { withFileTypes: true }).filter((entry) =>
       entry.isDirectory(),
     )
-    const dirs = folders.map(({ name }) => join(root, name)).sort()
+    const dirs = directories.map(({ name }) => join(logDir, name)).sort()
     const inPartitions = dirs.flatMap(filesIn)
     // Files of the root are few, and as likely as all others.
-    const files = dice.below(4) === 0 ? filesIn(root) : inPartitions
+    const files = dice.below(4) === 0 ? filesIn(logDir) : inPartitions
     const small = files.filter((path) => lstatSync(path).size <= MAX_BYTES)
     if (small.length === 0) return 'nothing'
     const path = dice.one(small)
     const name = dice.one(Object.keys(CHANGES))
-    return `${path.slice(root.length + 1)}: ${name}, ${CHANGES[name]?.(path, dice) ?? ''}`
+    return `${path.slice(logDir.length + 1)}: ${name}, ${CHANGES[name]?.(path, dice) ?? ''}`
   })
 }

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
-import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../../src/internal-topics/metadata/log.ts'
 import { metadataRecordName } from '../../../src/protocol/metadata-record.ts'
 import type { Batch } from '../../../src/records/batch.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
@@ -23,8 +23,8 @@ export function editBatches(dir: string, edit: (batch: Batch) => void): void {
 }
 
 /** The same for the value of each metadata record. The one that sets metadata.version has that name as its type. */
-export function editMetadata(root: string, edit: (type: string, value: Buffer) => void): void {
-  editBatches(join(root, METADATA_FOLDER), (batch) => {
+export function editMetadata(logDir: string, edit: (type: string, value: Buffer) => void): void {
+  editBatches(join(logDir, METADATA_DIR_NAME), (batch) => {
     for (const { value } of batch.isControl ? [] : batch.records()) {
       if (value === null) continue
       const name = metadataRecordName(value) ?? ''
@@ -34,8 +34,8 @@ export function editMetadata(root: string, edit: (type: string, value: Buffer) =
   })
 }
 
-export function raiseMetadataVersion(root: string): void {
-  editMetadata(root, (type, value) => {
+export function raiseMetadataVersion(logDir: string): void {
+  editMetadata(logDir, (type, value) => {
     if (type === 'metadata.version') value.writeInt16BE(NEWER_LEVEL, value.length - 3)
   })
 }
@@ -48,8 +48,8 @@ const UNKNOWN_RECORDS = {
   frame: (value: Buffer) => value.fill(2, 0, 1),
 }
 
-export function makeUnknown(root: string, type: string, way: keyof typeof UNKNOWN_RECORDS): void {
-  editMetadata(root, (each, value) => {
+export function makeUnknown(logDir: string, type: string, way: keyof typeof UNKNOWN_RECORDS): void {
+  editMetadata(logDir, (each, value) => {
     if (each === type) UNKNOWN_RECORDS[way](value)
   })
 }

@@ -6,7 +6,7 @@ import { FaultFileSystem } from '../fault-file-system.ts'
 import { INDEX_CONFIG, logsOf, NOW, nth, writeReplica } from './written-replicas.ts'
 
 export const DIR = '/data/events-0'
-export const TARGET = { dir: DIR, shown: DIR }
+export const TARGET = { dir: DIR, displayPath: DIR }
 export const BACKUP = `${DIR}/kafkats-cut-20260101T000000Z`
 export const CLEAN_MARKER = '/data/.kafka_cleanshutdown'
 export const REPLICA = { segmentBytes: 1200, batches: 18 }

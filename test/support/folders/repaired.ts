@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { BackupManifest } from '../../../src/storage/writer/backup-file-system.ts'
 
 /** Every file of a directory with its bytes as hexadecimal digits; directories in it are left out. */
-export function folderBytes(dir: string): Record<string, string> {
+export function dirBytes(dir: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir)
       .sort()
@@ -14,7 +14,7 @@ export function folderBytes(dir: string): Record<string, string> {
 
 /** What a directory was before, from what it is now and a backup, by the rule of the manifest. */
 export function restored(dir: string, backup: string): Record<string, string> {
-  const files = new Map(Object.entries(folderBytes(dir)))
+  const files = new Map(Object.entries(dirBytes(dir)))
   const manifest = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8')) as BackupManifest
   const began = new Set<string>()
   for (const { file, sizeBefore, from, bytes, kept } of manifest.files) {

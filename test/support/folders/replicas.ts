@@ -1,10 +1,10 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../../src/internal-topics/metadata/log.ts'
 
 /** Changes the `meta.properties` of a log directory. Null removes a property. */
-export function setMeta(root: string, changes: Record<string, string | number | null>): void {
-  const path = join(root, 'meta.properties')
+export function setMeta(logDir: string, changes: Record<string, string | number | null>): void {
+  const path = join(logDir, 'meta.properties')
   const kept = readFileSync(path, 'utf8')
     .split('\n')
     .filter((line) => !(line.replace(/=.*/, '') in changes))
@@ -16,7 +16,7 @@ export function setMeta(root: string, changes: Record<string, string | number | 
 export function copyAsBroker(from: string, to: string, id: number): string {
   cpSync(from, to, { recursive: true })
   if (id === 1) return to
-  rmSync(join(to, METADATA_FOLDER), { recursive: true, force: true })
+  rmSync(join(to, METADATA_DIR_NAME), { recursive: true, force: true })
   setMeta(to, { 'node.id': id, 'directory.id': `${id}`.padEnd(22, 'A') })
   return to
 }

@@ -5,7 +5,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/ba
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { FIRST_TIME } from './numbered-log.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 
 type Random = (below: number) => number
 
@@ -35,10 +35,10 @@ export function seededTopic(
 ): string {
   const next = randomNumbers(seed)
   const random: Random = (below) => Math.floor(next() * below)
-  const root = temporaryFolder()
+  const logDir = temporaryDir()
   let n = 0
   for (let partition = 0; partition < 3; partition++) {
-    const log = Log.open(join(root, `t-${partition}`))
+    const log = Log.open(join(logDir, `t-${partition}`))
     const open = new Set<bigint>()
     for (let index = 0; index < batchCount; index++) {
       const baseOffset = log.logEndOffset + BigInt(index > 0 && random(8) === 0 ? 1 + random(9) : 0)
@@ -72,9 +72,9 @@ export function seededTopic(
     }
     log.close()
   }
-  writeFileSync(join(root, 'log-start-offset-checkpoint'), `0\n1\nt 1 ${random(20)}\n`)
-  for (let count = 0; count < harmCount; count++) harm(join(root, `t-${random(3)}`), random)
-  return root
+  writeFileSync(join(logDir, 'log-start-offset-checkpoint'), `0\n1\nt 1 ${random(20)}\n`)
+  for (let count = 0; count < harmCount; count++) harm(join(logDir, `t-${random(3)}`), random)
+  return logDir
 }
 
 function harm(dir: string, random: Random): void {

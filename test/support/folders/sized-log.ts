@@ -2,7 +2,7 @@ import { readdirSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 
 export interface LogShape {
   readonly segments?: number
@@ -14,7 +14,7 @@ export interface LogShape {
 
 /** Writes and closes a partition for tests that count what is read of it, and returns its directory. */
 export function sizedLog({ segments = 1, batches, isTransactional = false }: LogShape): string {
-  const dir = join(temporaryFolder(), 'orders-0')
+  const dir = join(temporaryDir(), 'orders-0')
   const log = Log.open(dir)
   const producer = { producerId: 1n, producerEpoch: 0 }
   const value = Buffer.alloc(400, 'v')

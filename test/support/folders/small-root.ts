@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type NumberedBatch, writeNumberedLog } from './numbered-log.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 import { adopt } from '../whole-steps.ts'
 
 /**
@@ -9,7 +9,7 @@ import { adopt } from '../whole-steps.ts'
  * transaction, the marker, and another plain one. The first and third transactions are aborted.
  * Further partitions have the same batches.
  */
-export function smallRoot(
+export function smallLogDir(
   partitionCount = 1,
   config: Record<string, string> = { 'segment.bytes': '800' },
 ): string {
@@ -24,11 +24,11 @@ export function smallRoot(
       { at: at + 16, times, epoch },
     ]
   })
-  const root = join(temporaryFolder(), 'data')
-  const from = temporaryFolder()
+  const logDir = join(temporaryDir(), 'data')
+  const from = temporaryDir()
   const dirs = Array.from({ length: partitionCount }, (_, n) =>
     writeNumberedLog(join(from, `payments-${n}`), segments),
   )
-  adopt(dirs, root, { config })
-  return root
+  adopt(dirs, logDir, { config })
+  return logDir
 }

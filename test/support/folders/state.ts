@@ -6,7 +6,7 @@ import { join } from 'node:path'
 const MAX_KEPT_BYTES = 1024 * 1024
 
 /** Every file and directory below, and the directory itself: kind, mode, time of the last change, inode and bytes. */
-export function folderState(dir: string): ReadonlyMap<string, string> {
+export function dirState(dir: string): ReadonlyMap<string, string> {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(
     ['.', ...names].map((name) => {

@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { FIXTURES } from '../fixtures.ts'
-import { temporaryFolder } from './temporary.ts'
+import { temporaryDir } from './temporary.ts'
 
 /** A new directory with the contents of an archive below `fixtures`, such as `directories/jbod`. */
 export function unpackedFixture(name: string): string {
-  const folder = temporaryFolder()
-  execFileSync('tar', ['-xzf', join(FIXTURES, `${name}.tar.gz`), '-C', folder])
-  return folder
+  const dir = temporaryDir()
+  execFileSync('tar', ['-xzf', join(FIXTURES, `${name}.tar.gz`), '-C', dir])
+  return dir
 }
 
 /**

@@ -11,25 +11,25 @@ import {
 } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { parsePartitionFolder } from '../../../src/storage/index.ts'
+import { parsePartitionDir } from '../../../src/storage/index.ts'
 
 /** A way to make a log directory, or one partition of it, unfit for work. */
 export interface Harm {
   readonly name: string
   /** @param partition the directory of the partition to harm */
-  readonly apply: (root: string, partition: string) => void
+  readonly apply: (logDir: string, partition: string) => void
 }
 
 const METADATA = '__cluster_metadata-0'
 
 /** The partition directories of users' topics in a log directory, sorted. */
-export function partitionsIn(root: string): string[] {
-  return readdirSync(root, { withFileTypes: true })
+export function partitionsIn(logDir: string): string[] {
+  return readdirSync(logDir, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name)
     .filter((name) => {
-      const folder = parsePartitionFolder(name)
-      return folder !== undefined && folder.suffix === undefined && !name.startsWith('__')
+      const dir = parsePartitionDir(name)
+      return dir !== undefined && dir.suffix === undefined && !name.startsWith('__')
     })
     .sort()
 }
@@ -45,33 +45,33 @@ function firstLog(dir: string): string {
 export const HARMS: readonly Harm[] = [
   {
     name: 'meta.properties of a future version',
-    apply: (root) =>
-      writeFileSync(join(root, 'meta.properties'), 'version=2\ncluster.id=a\nnode.id=1\n'),
+    apply: (logDir) =>
+      writeFileSync(join(logDir, 'meta.properties'), 'version=2\ncluster.id=a\nnode.id=1\n'),
   },
   {
     name: 'meta.properties of another node',
-    apply: (root) =>
-      writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=a\nnode.id=9\n'),
+    apply: (logDir) =>
+      writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=a\nnode.id=9\n'),
   },
   {
     name: 'half a quorum-state',
-    apply: (root) => {
-      mkdirSync(join(root, METADATA), { recursive: true })
-      writeFileSync(join(root, METADATA, 'quorum-state'), '{"leaderId":1,')
+    apply: (logDir) => {
+      mkdirSync(join(logDir, METADATA), { recursive: true })
+      writeFileSync(join(logDir, METADATA, 'quorum-state'), '{"leaderId":1,')
     },
   },
   {
     name: 'a metadata log without its beginning',
-    apply: (root) => {
-      mkdirSync(join(root, METADATA), { recursive: true })
-      const log = firstLog(join(root, METADATA))
-      if (existsSync(log)) renameSync(log, join(root, METADATA, '00000000000000000007.log'))
-      else writeFileSync(join(root, METADATA, '00000000000000000007.log'), '')
+    apply: (logDir) => {
+      mkdirSync(join(logDir, METADATA), { recursive: true })
+      const log = firstLog(join(logDir, METADATA))
+      if (existsSync(log)) renameSync(log, join(logDir, METADATA, '00000000000000000007.log'))
+      else writeFileSync(join(logDir, METADATA, '00000000000000000007.log'), '')
     },
   },
   {
     name: 'a copied partition with the id of its topic',
-    apply: (root, partition) => cpSync(partition, join(root, 'copied-0'), { recursive: true }),
+    apply: (logDir, partition) => cpSync(partition, join(logDir, 'copied-0'), { recursive: true }),
   },
   {
     name: 'partition.metadata of another topic',
@@ -96,13 +96,14 @@ export const HARMS: readonly Harm[] = [
   },
   {
     name: 'a malformed line in the recovery points',
-    apply: (root) => writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\naa\n'),
+    apply: (logDir) =>
+      writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n1\naa\n'),
   },
   {
     name: 'a running writer',
-    apply: (root, partition) => {
+    apply: (logDir, partition) => {
       const owner = JSON.stringify({ pid: process.pid, host: hostname(), startTime: '' })
-      writeFileSync(join(root, '.lock'), `${owner}\n`)
+      writeFileSync(join(logDir, '.lock'), `${owner}\n`)
       writeFileSync(join(partition, '.lock'), `${owner}\n`)
     },
   },

@@ -2,7 +2,7 @@ import { diskFileSystem, type OpenFile } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../cleanup.ts'
 
 const OF_NAMES = ['open', 'rename', 'remove', 'link', 'copy'] as const
-const OF_FOLDERS = ['makeDirectory', 'removeDirectory'] as const
+const OF_DIRS = ['makeDirectory', 'removeDirectory'] as const
 const OF_BYTES = ['write', 'writev', 'truncate'] as const
 
 /**
@@ -12,7 +12,7 @@ const OF_BYTES = ['write', 'writev', 'truncate'] as const
 export function watchDisk(
   dir: string,
   onChange: (operation: string) => void,
-  { withFolders = false } = {},
+  { withFolders: withDirs = false } = {},
 ): void {
   const original = { ...diskFileSystem }
   let isLooking = false
@@ -34,7 +34,7 @@ export function watchDisk(
       }
     }
   }
-  for (const name of [...OF_NAMES, ...(withFolders ? OF_FOLDERS : [])]) {
+  for (const name of [...OF_NAMES, ...(withDirs ? OF_DIRS : [])]) {
     const call = original[name].bind(original) as (...args: string[]) => OpenFile | undefined
     const watched = (path: string, other: string): OpenFile | undefined => {
       if (name === 'open' && other === 'read') return call(path, other)

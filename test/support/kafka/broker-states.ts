@@ -1,15 +1,15 @@
 import type { BrokerState } from './broker-states/changes.ts'
-import { FILE_NAMES, ROOT_FOLDERS } from './broker-states/folders.ts'
+import { FILE_NAMES, LOG_DIR_DIRS } from './broker-states/folders.ts'
 import { META_PROPERTIES, TWO_ROOTS } from './broker-states/identities.ts'
 import { LOGS } from './broker-states/logs.ts'
 import { CHECKPOINTS, SIDE_FILES } from './broker-states/side-files.ts'
 import { METADATA_LOGS, METADATA_RECORDS } from './broker-states/metadata-log.ts'
 import { SNAPSHOTS } from './broker-states/snapshots.ts'
 
-export { type BrokerState, makeRoot } from './broker-states/changes.ts'
+export { type BrokerState, makeLogDir } from './broker-states/changes.ts'
 
 export const BROKER_STATES: readonly BrokerState[] = [
-  ...ROOT_FOLDERS,
+  ...LOG_DIR_DIRS,
   ...FILE_NAMES,
   ...META_PROPERTIES,
   ...TWO_ROOTS,

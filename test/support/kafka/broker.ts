@@ -28,11 +28,11 @@ export class KafkaBroker extends KafkaNode {
   /**
    * Makes and formats a log directory below `folder`. Its only voter is in the metadata log, before 3.9 in the settings.
    */
-  static async format(folder: string, options: BrokerSettings = {}): Promise<KafkaBroker> {
+  static async format(dir: string, options: BrokerSettings = {}): Promise<KafkaBroker> {
     const { release } = options
     const isStatic = release !== undefined && /^3\.[0-8]\./.test(release)
     const voters = isStatic ? 'static' : 'dynamic'
-    const made = await KafkaBroker.#configure(folder, join(folder, 'data'), voters, options)
+    const made = await KafkaBroker.#configure(dir, join(dir, 'data'), voters, options)
     const uuid = randomBytes(16).toString('base64url').replace(/^-/, 'A')
     const tool = ['-cp', made.classPath, 'kafka.tools.StorageTool', 'format']
     const standalone = isStatic ? [] : ['--standalone']
@@ -42,12 +42,12 @@ export class KafkaBroker extends KafkaNode {
 
   /** A Kafka on a log directory that is formatted already, whose only voter is in the settings; settings go to `folder`. */
   static over(
-    folder: string,
-    root: string,
+    dir: string,
+    logDir: string,
     release?: string,
     options: Omit<BrokerSettings, 'release'> = {},
   ): Promise<KafkaBroker> {
-    return KafkaBroker.#configure(folder, root, 'static', { ...options, release })
+    return KafkaBroker.#configure(dir, logDir, 'static', { ...options, release })
   }
 
   /**
@@ -56,25 +56,25 @@ export class KafkaBroker extends KafkaNode {
    * @param help class path in front of the release's jars
    */
   static async withZooKeeper(
-    folder: string,
+    dir: string,
     options: BrokerSettings & { readonly zookeeper: string; readonly help: string },
   ): Promise<KafkaBroker> {
-    const root = join(folder, 'data')
-    const made = await KafkaBroker.#configure(folder, root, options, options)
+    const logDir = join(dir, 'data')
+    const made = await KafkaBroker.#configure(dir, logDir, options, options)
     const { bootstrap, config } = made
     const classPath = `${options.help}:${made.classPath}`
-    return new KafkaBroker(bootstrap, { root, config, classPath, release: options.release })
+    return new KafkaBroker(bootstrap, { root: logDir, config, classPath, release: options.release })
   }
 
   static async #configure(
-    folder: string,
-    root: string,
+    dir: string,
+    logDir: string,
     voters: 'static' | 'dynamic' | { readonly zookeeper: string },
     { release, settings = [], port }: BrokerSettings,
   ): Promise<KafkaBroker> {
     const [broker, controller] = [port ?? (await freePort()), await freePort()]
-    mkdirSync(folder, { recursive: true })
-    const config = join(folder, 'server.properties')
+    mkdirSync(dir, { recursive: true })
+    const config = join(dir, 'server.properties')
     const bootstrap = `127.0.0.1:${broker}`
     const metadata =
       typeof voters === 'object'
@@ -97,7 +97,7 @@ export class KafkaBroker extends KafkaNode {
       config,
       [
         ...metadata,
-        `log.dirs=${root}`,
+        `log.dirs=${logDir}`,
         'offsets.topic.replication.factor=1',
         'offsets.topic.num.partitions=1',
         'transaction.state.log.replication.factor=1',
@@ -109,6 +109,6 @@ export class KafkaBroker extends KafkaNode {
       ].join('\n'),
     )
     const jars = release === undefined ? await classPath() : await jarPath(release)
-    return new KafkaBroker(bootstrap, { root, config, classPath: jars, release })
+    return new KafkaBroker(bootstrap, { root: logDir, config, classPath: jars, release })
   }
 }

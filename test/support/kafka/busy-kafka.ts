@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished } from 'vitest'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import { adminOf } from '../follower.ts'
 import { KafkaBroker } from './broker.ts'
 
@@ -30,8 +30,8 @@ export async function busyKafka(): Promise<{
   readonly folder: string
   readonly bootstrap: string
 }> {
-  const folder = temporaryFolder()
-  const broker = await KafkaBroker.format(folder, { settings: SETTINGS })
+  const dir = temporaryDir()
+  const broker = await KafkaBroker.format(dir, { settings: SETTINGS })
   await broker.start()
   onTestFinished(async () => void (await broker.stop()))
   const admin = await adminOf(broker.bootstrap)
@@ -65,5 +65,5 @@ export async function busyKafka(): Promise<{
   await expect
     .poll(() => startOfShort().catch(() => 0), { timeout: 120_000, interval: 500 })
     .toBeGreaterThan(0)
-  return { folder, bootstrap: broker.bootstrap }
+  return { folder: dir, bootstrap: broker.bootstrap }
 }

@@ -93,7 +93,7 @@ export class KafkaCluster {
   }
 
   /** Formats and starts a cluster below `folder`. End it with {@link kill}. */
-  static async start(folder: string, size: ClusterSize = {}): Promise<KafkaCluster> {
+  static async start(dir: string, size: ClusterSize = {}): Promise<KafkaCluster> {
     const { controllers: controllerCount = 1, brokers: brokerCount = 2, settings = [] } = size
     const { listener: brokerListener = 'PLAINTEXT', users = [] } = size
     const credentials = users.flatMap((name) => {
@@ -120,14 +120,14 @@ export class KafkaCluster {
       argv: readonly string[],
     ): Promise<ClusterNode> => {
       const { id, address, listener } = place
-      const home = join(folder, String(id))
-      const [root, config] = [join(home, 'data'), join(home, 'server.properties')]
+      const home = join(dir, String(id))
+      const [logDir, config] = [join(home, 'data'), join(home, 'server.properties')]
       mkdirSync(home, { recursive: true })
       const lines = [
         `node.id=${id}`,
         `listeners=${listenerName}://${listener}`,
         ...(address === listener ? [] : [`advertised.listeners=${listenerName}://${address}`]),
-        `log.dirs=${root}`,
+        `log.dirs=${logDir}`,
         `controller.quorum.bootstrap.servers=${bootstrap}`,
         'controller.listener.names=CONTROLLER',
         'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
@@ -139,7 +139,7 @@ export class KafkaCluster {
       return {
         ...place,
         config,
-        node: new KafkaNode({ root, config, classPath: jars, java: size.java }),
+        node: new KafkaNode({ root: logDir, config, classPath: jars, java: size.java }),
       }
     }
     const controllers = await Promise.all(

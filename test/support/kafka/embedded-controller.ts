@@ -1,14 +1,14 @@
 import { Controller, type ControllerOptions } from '../../../src/server/controller/controller.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../cleanup.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 
 /** The controller of a test cluster without any broker. No session expires, and it ends with the test. */
 export async function embeddedController(
   options: Partial<ControllerOptions> = {},
 ): Promise<Controller> {
   const defaults = {
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     config: new BrokerConfig(),
     sessionTimeoutMs: 3_600_000,
   }

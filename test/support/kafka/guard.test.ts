@@ -17,8 +17,8 @@ test('a process that is killed takes with it what it has started', async () => {
     setInterval(() => {}, 1000)`
   const parent = spawn(process.execPath, ['--input-type=module', '-e', program])
   const [pid] = (await once(parent.stdout, 'data')) as [Buffer]
-  const folder = `/proc/${pid.toString().trim()}`
-  expect(existsSync(folder)).toBe(true)
+  const dir = `/proc/${pid.toString().trim()}`
+  expect(existsSync(dir)).toBe(true)
   parent.kill('SIGKILL')
-  await expect.poll(() => existsSync(folder)).toBe(false)
+  await expect.poll(() => existsSync(dir)).toBe(false)
 })

@@ -30,13 +30,13 @@ export class Member {
 
   private constructor(
     id: number,
-    root: string,
+    logDir: string,
     address: string,
     argv: readonly string[],
     env: Readonly<Record<string, string>> = {},
   ) {
     this.id = id
-    this.root = root
+    this.root = logDir
     this.address = address
     this.#argv = argv
     this.#env = env
@@ -46,13 +46,13 @@ export class Member {
   static async start(
     cluster: KafkaCluster,
     id: number,
-    root: string,
+    logDir: string,
     argv: readonly string[] = [],
   ): Promise<Member> {
     const address = `127.0.0.1:${await freePort()}`
     const controllers = cluster.controllers.map((node) => node.address).join()
-    const member = new Member(id, root, address, [
-      ...['serve', root, '--listen', address],
+    const member = new Member(id, logDir, address, [
+      ...['serve', logDir, '--listen', address],
       ...['--bootstrap-controller', controllers, '--node-id', String(id)],
       ...SETTINGS.flatMap((setting) => ['--broker-config', setting]),
       ...argv,
@@ -67,22 +67,22 @@ export class Member {
     kafkaId: number,
     {
       id,
-      folder,
-      roots,
+      folder: dir,
+      roots: logDirs,
     }: { readonly id: number; readonly folder: string; readonly roots: readonly string[] },
   ): Promise<Member> {
     const address = `127.0.0.1:${await freePort()}`
     const kafka = cluster.brokers.find((broker) => broker.id === kafkaId)
     if (kafka === undefined) throw new Error(`no broker ${kafkaId}`)
-    const { root } = kafka.node
-    const text = readFileSync(join(dirname(root), 'server.properties'), 'latin1')
+    const { root: logDir } = kafka.node
+    const text = readFileSync(join(dirname(logDir), 'server.properties'), 'latin1')
     const own = text
       .replace(`node.id=${kafkaId}`, `node.id=${id}`)
-      .replace(root, roots.join())
+      .replace(logDir, logDirs.join())
       .replace(kafka.address, address)
-    const file = join(folder, 'server.properties')
+    const file = join(dir, 'server.properties')
     writeFileSync(file, own, 'latin1')
-    const member = Member.with(file, { id, root: folder, address })
+    const member = Member.with(file, { id, root: dir, address })
     await member.start()
     return member
   }
@@ -94,10 +94,10 @@ export class Member {
    */
   static with(
     file: string,
-    { id, root, address }: Pick<Member, 'address' | 'id' | 'root'>,
+    { id, root: logDir, address }: Pick<Member, 'address' | 'id' | 'root'>,
     env: Readonly<Record<string, string>> = {},
   ): Member {
-    return new Member(id, root, address, ['serve', '--config-file', file], env)
+    return new Member(id, logDir, address, ['serve', '--config-file', file], env)
   }
 
   /** Resolves when it is in service. */

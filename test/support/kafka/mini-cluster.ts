@@ -6,7 +6,7 @@ import { startClusterBroker } from '../../../src/server/cluster-broker/start.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { atEndOfTest } from '../cleanup.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 import type { MiniController } from './mini-controller.ts'
 
 /** The node id of the broker that a test starts. */
@@ -30,7 +30,7 @@ export function startedAlone(
   options: Partial<ClusterBrokerOptions> = {},
 ): Promise<Broker> {
   return startClusterBroker({
-    dir: temporaryFolder(),
+    dir: temporaryDir(),
     port: 0,
     controllers: [controller.address],
     nodeId: NODE,

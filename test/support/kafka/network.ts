@@ -208,11 +208,11 @@ function inodeOf(port: number): string | undefined {
 }
 
 function hasSocket(pid: number, inode: string): boolean {
-  const folder = `/proc/${pid}/fd`
+  const dir = `/proc/${pid}/fd`
   try {
-    return readdirSync(folder).some((name) => {
+    return readdirSync(dir).some((name) => {
       try {
-        return readlinkSync(`${folder}/${name}`) === `socket:[${inode}]`
+        return readlinkSync(`${dir}/${name}`) === `socket:[${inode}]`
       } catch {
         return false // closed meanwhile
       }

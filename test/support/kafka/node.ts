@@ -37,8 +37,8 @@ export class KafkaNode {
   #process: ChildProcess | undefined
   #output = ''
 
-  constructor({ root, config, classPath, release, java }: KafkaNodeOptions) {
-    this.root = root
+  constructor({ root: logDir, config, classPath, release, java }: KafkaNodeOptions) {
+    this.root = logDir
     this.config = config
     this.classPath = classPath
     this.#java = java ?? javaOptions(release)

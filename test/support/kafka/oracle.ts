@@ -60,8 +60,8 @@ export async function jarPath(release: string): Promise<string> {
  * The class path of programs that are built on Kafka, in the directory of that name in test/interop/oracle.
  * `applications`: Kafka Streams and Kafka Connect.
  */
-export async function applicationsPath(folder: 'applications' | 'flink'): Promise<string> {
-  const env = { ...process.env, KAFKATS_ORACLE: folder }
+export async function applicationsPath(dir: 'applications' | 'flink'): Promise<string> {
+  const env = { ...process.env, KAFKATS_ORACLE: dir }
   const { stdout } = await promisify(execFile)('bash', [SETUP], { env })
   return stdout.trim()
 }

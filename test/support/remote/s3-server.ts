@@ -61,7 +61,7 @@ export const S3_SERVER_CODE = `(${serve.toString()})()`
 function serve(): void {
   const fs = process.getBuiltinModule('node:fs')
   const threads = process.getBuiltinModule('node:worker_threads')
-  const root = threads.workerData as string
+  const logDir = threads.workerData as string
   const PAGE_KEYS = 100
   let faults: S3Fault[] = []
   const requests: S3Request[] = []
@@ -76,7 +76,7 @@ function serve(): void {
     action: S3Fault['action'],
   ): void => {
     const prefix = query.get('prefix') ?? ''
-    const dir = `${root}/${bucket}/${prefix}`
+    const dir = `${logDir}/${bucket}/${prefix}`
     const names = fs.existsSync(dir) ? fs.readdirSync(dir).sort() : []
     const marker = query.get('marker') ?? ''
     const start =
@@ -96,7 +96,7 @@ function serve(): void {
     response.end(`<ListBucketResult>${more}${entries.join('')}</ListBucketResult>`)
   }
   const get = (response: ServerResponse, object: string, range: string, fault?: S3Fault): void => {
-    const { size, mtimeMs } = fs.statSync(`${root}/${object}`)
+    const { size, mtimeMs } = fs.statSync(`${logDir}/${object}`)
     const [first = 0, last = 0] = range.slice('bytes='.length).split('-').map(Number)
     const bytes = last - first + 1
     requests.push({ object, bytes })
@@ -106,7 +106,7 @@ function serve(): void {
       etag: fault?.action === 'other-etag' ? '"other"' : `"${mtimeMs}"`,
     })
     if (fault?.action === 'cut-body') response.write('x', () => response.destroy())
-    else fs.createReadStream(`${root}/${object}`, { start: first, end: last }).pipe(response)
+    else fs.createReadStream(`${logDir}/${object}`, { start: first, end: last }).pipe(response)
   }
   const respond: RequestListener = (request, response) => {
     const url = new URL(request.url ?? '', 'http://127.0.0.1')
@@ -121,10 +121,10 @@ function serve(): void {
     )
     if (fault?.times !== undefined) fault.times--
     const answer = (): void => {
-      if (!fs.existsSync(`${root}/${bucket}`)) fail(response, 404, 'NoSuchBucket')
+      if (!fs.existsSync(`${logDir}/${bucket}`)) fail(response, 404, 'NoSuchBucket')
       else if (url.searchParams.has('delimiter'))
         list(response, bucket, url.searchParams, fault?.action)
-      else if (!fs.existsSync(`${root}/${object}`)) fail(response, 404, 'NoSuchKey')
+      else if (!fs.existsSync(`${logDir}/${object}`)) fail(response, 404, 'NoSuchKey')
       else get(response, object, request.headers.range ?? '', fault)
     }
     if (fault?.error !== undefined) fail(response, ...fault.error)

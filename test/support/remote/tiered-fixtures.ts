@@ -49,11 +49,11 @@ export class TieredSet {
   }
 
   /** The log directories that have partitions of the truth, with those. */
-  get roots(): readonly (readonly [root: string, partitions: readonly string[]])[] {
+  get roots(): readonly (readonly [logDir: string, partitions: readonly string[]])[] {
     const brokers = ['broker-1', 'broker-2'].map((name) => this.path(name)).filter(existsSync)
-    return brokers.map((root) => [
-      root,
-      readdirSync(root).filter((name) =>
+    return brokers.map((logDir) => [
+      logDir,
+      readdirSync(logDir).filter((name) =>
         existsSync(this.path('truth', `${name}.read_committed.ndjson`)),
       ),
     ])

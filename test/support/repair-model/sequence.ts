@@ -46,23 +46,23 @@ export class Sequence {
   #now = Date.UTC(2020, 0, 1)
   #undo: { backup: string; model: Model; hasEmptiedSegment: boolean }[] = []
 
-  private constructor(folder: string, seed: number) {
-    this.#folder = folder
+  private constructor(dir: string, seed: number) {
+    this.#folder = dir
     this.#name = `model${seed}-0`
     this.#random = seededRandom(seed)
     this.#randomRead = seededRandom(seed)
     this.#segmentBytes = this.#pick([250, 400, 900])
-    this.dir = this.#makeLogDirectory(join(folder, 'data'))
+    this.dir = this.#makeLogDirectory(join(dir, 'data'))
   }
 
   /** Fills a partition below `folder`, and compares it with the model after each of several commands. */
-  static async run(folder: string, seed: number): Promise<Sequence> {
-    const sequence = new Sequence(folder, seed)
+  static async run(dir: string, seed: number): Promise<Sequence> {
+    const sequence = new Sequence(dir, seed)
     try {
       await sequence.#play()
       return sequence
     } catch (error) {
-      const steps = sequence.#history.join('\n').replaceAll(folder, '.')
+      const steps = sequence.#history.join('\n').replaceAll(dir, '.')
       if (error instanceof Error) error.message += `\nin sequence ${seed}:\n${steps}`
       throw error
     }
@@ -214,21 +214,21 @@ export class Sequence {
   }
 
   async #copy(): Promise<void> {
-    const root = join(this.#folder, `copy${this.#history.length}`)
+    const logDir = join(this.#folder, `copy${this.#history.length}`)
     const flags = this.#pick([[], ['--compression=lz4']])
-    await this.#run(Copy, [this.dir, root, `--now=${this.#now}`, ...flags])
-    this.dir = this.#makeLogDirectory(root)
+    await this.#run(Copy, [this.dir, logDir, `--now=${this.#now}`, ...flags])
+    this.dir = this.#makeLogDirectory(logDir)
     this.#undo = []
   }
 
   async #adopt(): Promise<void> {
-    const root = join(this.#folder, `adopted${this.#history.length}`)
+    const logDir = join(this.#folder, `adopted${this.#history.length}`)
     // A copy has no file that says so.
     const config = this.#wasCompacted ? ['--config=cleanup.policy=compact'] : []
-    await this.#run(Adopt, [this.dir, '--into', root, ...config])
+    await this.#run(Adopt, [this.dir, '--into', logDir, ...config])
     // The command goes by the real clock, by which all producers have expired.
     this.#now += MONTH
-    this.dir = join(root, this.#name)
+    this.dir = join(logDir, this.#name)
     this.#undo = []
   }
 
@@ -263,13 +263,13 @@ export class Sequence {
   }
 
   /** As a broker with ZooKeeper leaves it. Only a log directory can record a log start offset. */
-  #makeLogDirectory(root: string): string {
-    mkdirSync(root, { recursive: true })
-    writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=1\n')
+  #makeLogDirectory(logDir: string): string {
+    mkdirSync(logDir, { recursive: true })
+    writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=1\n')
     const line = `${this.#name.replace('-', ' ')} ${this.model.end}`
-    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), `0\n1\n${line}\n`)
-    writeFileSync(join(root, '.kafka_cleanshutdown'), '')
-    return join(root, this.#name)
+    writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), `0\n1\n${line}\n`)
+    writeFileSync(join(logDir, '.kafka_cleanshutdown'), '')
+    return join(logDir, this.#name)
   }
 
   #files(pattern: RegExp): string[] {

@@ -3,7 +3,7 @@ import {
   diskFileSystem,
   Log,
   OverlayFileSystem,
-  readRootState,
+  readLogDirState,
 } from '../../../src/storage/index.ts'
 import type { Entry, Model } from './model.ts'
 
@@ -31,7 +31,8 @@ export function timesOf(model: Model): number[] {
 
 /** Opens a partition in memory as a broker does that is its only replica. */
 export function withBrokerLog<T>(dir: string, now: number, work: (log: Log) => T): T {
-  const { logStartOffset, recoveryPoint, cleanShutdown } = readRootState(diskFileSystem, dir) ?? {}
+  const { logStartOffset, recoveryPoint, cleanShutdown } =
+    readLogDirState(diskFileSystem, dir) ?? {}
   const fs = new OverlayFileSystem(diskFileSystem)
   const state = { logStartOffset, recoveryPoint, cleanShutdown }
   const log = Log.open(dir, { ...state, fs, now: () => BigInt(now) })

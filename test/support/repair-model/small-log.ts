@@ -37,19 +37,19 @@ export class SmallLog {
   readonly dir: string
   readonly model: Model
 
-  private constructor(root: string, model: Model) {
-    this.root = root
-    this.dir = join(root, 't-0')
+  private constructor(logDir: string, model: Model) {
+    this.root = logDir
+    this.dir = join(logDir, 't-0')
     this.model = model
   }
 
-  static empty(root: string, isLogDirectory: boolean): SmallLog {
-    mkdirSync(root)
+  static empty(logDir: string, isLogDirectory: boolean): SmallLog {
+    mkdirSync(logDir)
     if (isLogDirectory) {
-      writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=1\n')
-      writeFileSync(join(root, '.kafka_cleanshutdown'), '')
+      writeFileSync(join(logDir, 'meta.properties'), 'version=0\nbroker.id=1\n')
+      writeFileSync(join(logDir, '.kafka_cleanshutdown'), '')
     }
-    const log = new SmallLog(root, new Model())
+    const log = new SmallLog(logDir, new Model())
     log.roll()
     return log
   }
@@ -59,9 +59,9 @@ export class SmallLog {
     return FIRST_TIME + 1000 * this.model.end
   }
 
-  copyTo(root: string): SmallLog {
-    cpSync(this.root, root, { recursive: true })
-    return new SmallLog(root, this.model.clone())
+  copyTo(logDir: string): SmallLog {
+    cpSync(this.root, logDir, { recursive: true })
+    return new SmallLog(logDir, this.model.clone())
   }
 
   async append(count: number, outcome?: 'commit' | 'abort' | 'open'): Promise<void> {

@@ -54,7 +54,7 @@ export interface AdminStep {
   readonly label: string
   /** Asked twice it is answered the same. */
   readonly isRepeatable: boolean
-  readonly ask: (client: RawClient, root: string) => Promise<unknown>
+  readonly ask: (client: RawClient, logDir: string) => Promise<unknown>
 }
 
 function step<Request, Response>(
@@ -62,14 +62,14 @@ function step<Request, Response>(
   request: Message<Request>,
   response: Message<Response>,
   version: number,
-  body: Request | ((root: string) => Request),
+  body: Request | ((logDir: string) => Request),
 ): AdminStep {
   return {
     label: `${label}, ${request.name} ${version}`,
     isRepeatable: /^(?:Describe|List|Metadata|OffsetCommit)/.test(request.name),
-    ask: async (client, root) => {
-      const value = body instanceof Function ? body(root) : body
-      return masked(await client.call({ request, response }, version, value), root)
+    ask: async (client, logDir) => {
+      const value = body instanceof Function ? body(logDir) : body
+      return masked(await client.call({ request, response }, version, value), logDir)
     },
   }
 }
@@ -84,12 +84,12 @@ const MASKED: readonly string[] = [
 const UNORDERED: readonly string[] = ['configs', 'credentialInfos', 'partitions']
 
 /** An answer as JSON. */
-function masked(value: unknown, root: string, isUnordered = false): unknown {
-  if (typeof value === 'string') return value.replaceAll(root, 'ROOT')
+function masked(value: unknown, logDir: string, isUnordered = false): unknown {
+  if (typeof value === 'string') return value.replaceAll(logDir, 'ROOT')
   if (typeof value === 'bigint') return `${value}n`
   if (Buffer.isBuffer(value)) return value.toString('hex')
   if (Array.isArray(value)) {
-    const items = value.map((item) => masked(item, root))
+    const items = value.map((item) => masked(item, logDir))
     const textOf = (item: unknown): string => JSON.stringify(item)
     return isUnordered ? items.sort((a, b) => (textOf(a) < textOf(b) ? -1 : 1)) : items
   }
@@ -98,7 +98,7 @@ function masked(value: unknown, root: string, isUnordered = false): unknown {
   return Object.fromEntries(
     fields.map(([name, field]) => [
       name,
-      MASKED.includes(name) ? '…' : masked(field, root, UNORDERED.includes(name)),
+      MASKED.includes(name) ? '…' : masked(field, logDir, UNORDERED.includes(name)),
     ]),
   )
 }
@@ -180,9 +180,9 @@ const quorum = (label: string, version: number, topic: string, partition: number
     topics: [{ topicName: topic, partitions: [{ partitionIndex: partition }] }],
   })
 
-const move = (label: string, dirOf: (root: string) => string, topic: string): AdminStep =>
-  step(label, ALTER_REPLICA_LOG_DIRS_REQUEST, ALTER_REPLICA_LOG_DIRS_RESPONSE, 2, (root) => ({
-    dirs: [{ path: dirOf(root), topics: [{ name: topic, partitions: [0, 9] }] }],
+const move = (label: string, dirOf: (logDir: string) => string, topic: string): AdminStep =>
+  step(label, ALTER_REPLICA_LOG_DIRS_REQUEST, ALTER_REPLICA_LOG_DIRS_RESPONSE, 2, (logDir) => ({
+    dirs: [{ path: dirOf(logDir), topics: [{ name: topic, partitions: [0, 9] }] }],
   }))
 
 const metadata = (version: number): AdminStep =>
@@ -365,10 +365,10 @@ export const ADMIN_STEPS: readonly AdminStep[] = [
     owners: null,
   }),
   step('a broker', UNREGISTER_BROKER_REQUEST, UNREGISTER_BROKER_RESPONSE, 0, { brokerId: 7 }),
-  move('where it is', (root) => root, 'orders'),
+  move('where it is', (logDir) => logDir, 'orders'),
   move('elsewhere', () => '/nowhere', 'orders'),
-  move('too long', (root) => root, 'x'.repeat(220)),
-  move('unknown', (root) => root, 'unknown'),
+  move('too long', (logDir) => logDir, 'x'.repeat(220)),
+  move('unknown', (logDir) => logDir, 'unknown'),
   features('the same level', 1, [['group.version', 1]]),
   features('the same level', 2, [['group.version', 1]]),
   features('down without asking for it', 1, [['group.version', 0]]),

@@ -10,8 +10,8 @@ export interface Certificate {
 }
 
 /** Makes a certificate for localhost, server.test and 127.0.0.1 that is signed by itself. */
-export function makeCertificate(folder: string, type: 'ec' | 'rsa' = 'ec'): Certificate {
-  const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
+export function makeCertificate(dir: string, type: 'ec' | 'rsa' = 'ec'): Certificate {
+  const [certFile, keyFile] = [join(dir, 'cert.pem'), join(dir, 'key.pem')]
   const names = [
     '-subj',
     '/CN=localhost',

@@ -17,11 +17,11 @@ import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { LogManager, type ConfigProperties } from '../../../src/storage/index.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { ManualClock } from '../manual-clock.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 
 /** A coordinator over its own log directory, with a clock that the test controls. */
 export class GroupHarness {
-  readonly dir = temporaryFolder()
+  readonly dir = temporaryDir()
   readonly clock: ManualClock
   readonly failures: unknown[] = []
   coordinator: GroupCoordinator
@@ -55,7 +55,7 @@ export class GroupHarness {
       replicas: this.replicas,
       config: this.#config,
     })
-    runToCompletion(topics.internal(OFFSETS_TOPIC))
+    runToCompletion(topics.ensureInternal(OFFSETS_TOPIC))
     this.#metadata.apply([{ kind: 'set-feature', name: 'group.version', level: 1 }])
     this.coordinator = this.#open(false)
   }

@@ -11,7 +11,7 @@ export interface ServedTopic {
 }
 
 /** A log directory that kafkats serves in another process, to be stopped or killed. */
-export class ServedFolder {
+export class ServedDir {
   readonly bootstrap: string
   readonly #process: ChildProcess
   readonly #answers: AsyncIterator<string>
@@ -24,17 +24,17 @@ export class ServedFolder {
 
   /** @param release of Kafka, for the metadata of a new directory */
   static async start(
-    root: string,
+    logDir: string,
     release = '',
     settings: Readonly<Record<string, string>> = {},
-  ): Promise<ServedFolder> {
+  ): Promise<ServedDir> {
     const script = await bundledScript('test/support/server/serve-child.ts')
-    const argv = [script, root, release, JSON.stringify(settings)]
+    const argv = [script, logDir, release, JSON.stringify(settings)]
     const child = spawn(process.execPath, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
     const lines: Interface = createInterface({ input: child.stdout })
     const answers = lines[Symbol.asyncIterator]()
     const { bootstrap } = (await next(answers)) as { bootstrap: string }
-    return new ServedFolder(child, answers, bootstrap)
+    return new ServedDir(child, answers, bootstrap)
   }
 
   /** See `serve-child.ts`. */

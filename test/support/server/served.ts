@@ -1,11 +1,11 @@
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../cleanup.ts'
 import { RawClient } from './raw-client.ts'
-import { temporaryFolder } from '../folders/temporary.ts'
+import { temporaryDir } from '../folders/temporary.ts'
 
 /** A broker on its own directory that ends with the test. */
 export async function served(options: Partial<BrokerOptions> = {}): Promise<Broker> {
-  const broker = await startBroker({ dir: temporaryFolder(), port: 0, ...options })
+  const broker = await startBroker({ dir: temporaryDir(), port: 0, ...options })
   atEndOfTest(() => broker.close())
   return broker
 }

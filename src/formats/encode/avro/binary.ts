@@ -3,29 +3,29 @@
  * uuid and duration. `to.conversions` counts the values that `read` would print differently than
  * they were given, by which a union chooses its branch.
  */
-import { uuidText } from '../../../base/bytes/uuid.ts'
+import { hyphenatedUuid } from '../../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import {
   type AvroObject,
   DURATION_PARTS,
-  meaningOfBytes,
+  logicalTypeOfBytes,
   scaleOf,
 } from '../../decode/avro-schema.ts'
 import { checkScale, decimalText, MAX_SCALE } from '../../decode/decimal-text.ts'
 import type { JsonNodes } from '../json-nodes.ts'
-import { inside, Mismatch } from '../mismatch.ts'
+import { withPathStep, Mismatch } from '../mismatch.ts'
 import {
   decimalOf,
   digitCountOf,
   findSmallUnscaled,
-  integerOf,
+  sizedIntegerOf,
   rescaled,
   smallTwosComplement,
   twosComplement,
 } from '../numbers.ts'
-import { bytesOf, type NativeBytes, nativeBytesOf, stringOf } from '../scalars.ts'
+import { binaryOf, type NativeBytes, nativeBytesOf, stringOf } from '../scalars.ts'
 import { unknownField } from '../serializer.ts'
 import type { AvroEncoder, AvroWriter } from './writer.ts'
 
@@ -64,7 +64,7 @@ export function binaryType(name: string, object: AvroObject): AvroEncoder {
 }
 
 function contentsOf(object: AvroObject, size: number | undefined): Contents {
-  switch (meaningOfBytes(object)) {
+  switch (logicalTypeOfBytes(object)) {
     case 'decimal':
       return {
         takes: ['string', 'number'],
@@ -89,7 +89,7 @@ function contentsOf(object: AvroObject, size: number | undefined): Contents {
       return {
         takes: ['string', 'object'],
         kinds: ['bytes'],
-        bytesOf: (node, { given }) => bytesOf(given, node, CODE_POINTS),
+        bytesOf: (node, { given }) => binaryOf(given, node, CODE_POINTS),
       }
   }
 }
@@ -208,7 +208,7 @@ export function uuidOf(json: JsonNodes, node: number): string {
 function uuidBytes(node: number, to: AvroWriter): Uint8Array {
   const text = uuidOf(to.json, node)
   const bytes = Buffer.from(text.replaceAll('-', ''), 'hex')
-  if (uuidText(bytes) !== text) to.conversions++
+  if (hyphenatedUuid(bytes) !== text) to.conversions++
   return bytes
 }
 
@@ -218,10 +218,10 @@ function durationBytes(node: number, to: AvroWriter): Uint8Array {
   for (const [name, member] of members) {
     if (!DURATION_PARTS.includes(name)) throw unknownField(name, DURATION_PARTS)
     try {
-      const count = Number(integerOf(to.json, member, 32, false))
+      const count = Number(sizedIntegerOf(to.json, member, 32, false))
       bytes.writeUInt32LE(count, 4 * DURATION_PARTS.indexOf(name))
     } catch (error) {
-      throw inside(name, error)
+      throw withPathStep(name, error)
     }
   }
   to.conversions += DURATION_PARTS.length - members.size

@@ -5,13 +5,13 @@
  */
 import { hasEscapes } from '../../../base/text/json-scan.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
-import { findSmallInteger, floatOf, integerOf } from '../numbers.ts'
+import { findSmallInteger, floatOf, sizedIntegerOf } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
 import { uuidOf } from './binary.ts'
 import { findTimeType } from './times.ts'
 import type { AvroEncoder } from './writer.ts'
 
-export const STRING: AvroEncoder = {
+export const STRING_ENCODER: AvroEncoder = {
   name: 'string',
   takes: ['string'],
   kinds: ['string'],
@@ -27,11 +27,11 @@ export const STRING: AvroEncoder = {
 }
 
 const UUID: AvroEncoder = {
-  ...STRING,
+  ...STRING_ENCODER,
   kinds: ['word'],
   write(node, to) {
     if (!to.isDefault) uuidOf(to.json, node)
-    STRING.write(node, to)
+    STRING_ENCODER.write(node, to)
   },
 }
 
@@ -54,7 +54,7 @@ export const PRIMITIVES = {
   long: integerType('long'),
   float: floatType('float'),
   double: floatType('double'),
-  string: STRING,
+  string: STRING_ENCODER,
 } satisfies Record<string, AvroEncoder>
 
 function integerType(name: 'int' | 'long'): AvroEncoder {
@@ -66,7 +66,7 @@ function integerType(name: 'int' | 'long'): AvroEncoder {
       const { json } = to
       const small = findSmallInteger(json, node)
       if (small !== undefined && (name === 'long' || small === (small | 0))) return to.long(small)
-      const integer = integerOf(json, node, name === 'int' ? 32 : 64)
+      const integer = sizedIntegerOf(json, node, name === 'int' ? 32 : 64)
       if (String(integer) !== json.jsonOf(node)) to.conversions++
       to.long(integer)
     },
@@ -98,6 +98,6 @@ function floatType(name: 'float' | 'double'): AvroEncoder {
  * requires, a logical type that is unknown or on the wrong type is ignored.
  */
 export function withLogicalType(type: AvroEncoder, object: AvroObject): AvroEncoder {
-  if (type === STRING && object.logicalType === 'uuid') return UUID
+  if (type === STRING_ENCODER && object.logicalType === 'uuid') return UUID
   return findTimeType(type, object) ?? type
 }

@@ -1,10 +1,10 @@
 import { AS_PRINTED, GivenValue } from '../given-value.ts'
 import { JsonNodes, ROOT } from '../json-nodes.ts'
-import { inside, Mismatch } from '../mismatch.ts'
-import { type FieldType, unknownField } from '../serializer.ts'
+import { withPathStep, Mismatch } from '../mismatch.ts'
+import { type SerializerField, unknownField } from '../serializer.ts'
 import { type AvroEncoder, AvroWriter } from './writer.ts'
 
-interface Field extends FieldType {
+interface Field extends SerializerField {
   readonly name: string
   readonly quotedName: Buffer
   readonly type: AvroEncoder
@@ -15,7 +15,7 @@ interface Field extends FieldType {
  * The encoder that writes a JSON object as an Avro record. Fields are added after construction,
  * because their types may refer to the record itself.
  */
-export class RecordType implements AvroEncoder {
+export class RecordEncoder implements AvroEncoder {
   readonly name: string
   readonly takes = ['object'] as const
   readonly kinds = ['nested'] as const
@@ -28,14 +28,14 @@ export class RecordType implements AvroEncoder {
   }
 
   /** @param defaultJson The JSON of the field's default, if it has one. */
-  add(name: string, type: AvroEncoder, byDefault: string | undefined): void {
+  add(name: string, type: AvroEncoder, defaultJson: string | undefined): void {
     const field = {
       name,
       quotedName: Buffer.from(JSON.stringify(name)),
       type,
       kinds: type.kinds,
-      isOptional: byDefault !== undefined,
-      writeDefault: defaultWriter(type, byDefault),
+      isOptional: defaultJson !== undefined,
+      writeDefault: defaultWriter(type, defaultJson),
     }
     this.fields.set(name, field)
     this.#inOrder.push(field)
@@ -54,7 +54,7 @@ export class RecordType implements AvroEncoder {
         if (member === undefined) field.writeDefault(to)
         else field.type.write(member, to)
       } catch (error) {
-        throw inside(field.name, error)
+        throw withPathStep(field.name, error)
       }
       if (members === undefined) next = json.after(next) + 1
     }
@@ -72,19 +72,19 @@ export class RecordType implements AvroEncoder {
  * Returns a function that writes a field's default. The default is encoded and checked only when a
  * record first needs it, because registries contain schemas with invalid defaults.
  */
-function defaultWriter(type: AvroEncoder, byDefault: string | undefined): Field['writeDefault'] {
+function defaultWriter(type: AvroEncoder, defaultJson: string | undefined): Field['writeDefault'] {
   let bytes: Buffer | undefined
   // This flag also ends the recursion of a default that needs itself, which is invalid.
   let isTried = false
   return (to) => {
     const { out } = to
-    if (byDefault === undefined) throw new Mismatch('it is missing, and has no default')
+    if (defaultJson === undefined) throw new Mismatch('it is missing, and has no default')
     to.conversions++
     if (!isTried) {
       isTried = true
       const start = out.length
       try {
-        const given = new GivenValue(new JsonNodes().scanText(byDefault), AS_PRINTED, 'user')
+        const given = new GivenValue(new JsonNodes().scanText(defaultJson), AS_PRINTED, 'user')
         type.write(ROOT, new AvroWriter(given, out, true))
         bytes = Buffer.from(out.since(start))
       } catch (error) {

@@ -5,13 +5,13 @@ import { printJson } from '../../../schema-types/json-tree.ts'
 import { parseSchema } from '../../../schema-types/parsed-schema.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { ROOT } from '../json-nodes.ts'
-import { inside } from '../mismatch.ts'
+import { withPathStep } from '../mismatch.ts'
 import { symbolOf } from '../scalars.ts'
 import type { Serializer } from '../serializer.ts'
 import { binaryType } from './binary.ts'
-import { PRIMITIVES, STRING, withLogicalType } from './primitives.ts'
-import { RecordType } from './record.ts'
-import { unionType } from './union.ts'
+import { PRIMITIVES, STRING_ENCODER, withLogicalType } from './primitives.ts'
+import { RecordEncoder } from './record.ts'
+import { unionEncoder } from './union.ts'
 import { type AvroEncoder, AvroWriter } from './writer.ts'
 
 /**
@@ -56,20 +56,20 @@ function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncod
     case 'record': {
       const known = records.get(model)
       if (known !== undefined) return known
-      const record = new RecordType(model.name)
+      const record = new RecordEncoder(model.name)
       records.set(model, record)
       for (const { name, type, json } of model.fields.values()) {
-        const byDefault = json.get('default')
+        const defaultJson = json.get('default')
         record.add(
           name,
           typeOf(type, records),
-          byDefault === undefined ? byDefault : printJson(byDefault),
+          defaultJson === undefined ? defaultJson : printJson(defaultJson),
         )
       }
       return record
     }
     case 'union':
-      return unionType(model.branches.map((each) => typeOf(each, records)))
+      return unionEncoder(model.branches.map((each) => typeOf(each, records)))
     case 'enum':
       return enumType(model.name, [...model.symbols])
     case 'fixed':
@@ -118,7 +118,7 @@ function arrayType(type: AvroEncoder): AvroEncoder {
         try {
           type.write(item, to)
         } catch (error) {
-          throw inside(items.indexOf(item), error)
+          throw withPathStep(items.indexOf(item), error)
         }
       }
       to.long(0)
@@ -137,10 +137,10 @@ function mapType(type: AvroEncoder): AvroEncoder {
       if (members.size > 0) to.long(members.size)
       for (const [name, member] of members) {
         try {
-          STRING.write(member - 1, to)
+          STRING_ENCODER.write(member - 1, to)
           type.write(member, to)
         } catch (error) {
-          throw inside(name, error)
+          throw withPathStep(name, error)
         }
       }
       to.long(0)

@@ -6,16 +6,22 @@
 import type { TimeType } from '../../../sources/read/time-type.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { findAvroTime, findConnectTime } from '../../decode/logical-types.ts'
-import { parseDecimal } from '../numbers.ts'
+import { parseScaledDecimal } from '../numbers.ts'
 import { findPlainTime } from '../plain-times.ts'
-import { checkTimeFormat, checkUnit, type TimeFormat } from '../time-checks.ts'
-import { dateOf, localTimestampOf, refuseCompactTime, timeOfDayOf, timestampOf } from '../times.ts'
+import { checkTimeFormat, checkUnit, type Rfc3339Format } from '../time-checks.ts'
+import {
+  dateOf,
+  localTimestampOf,
+  refuseCompactTime,
+  timeOfDayOf,
+  utcTimestampOf,
+} from '../times.ts'
 import type { AvroEncoder } from './writer.ts'
 
 const TIMES = {
   date: dateOf,
   time: timeOfDayOf,
-  timestamp: timestampOf,
+  timestamp: utcTimestampOf,
   'local-timestamp': localTimestampOf,
 }
 
@@ -35,7 +41,7 @@ export function findTimeType(type: AvroEncoder, object: AvroObject): AvroEncoder
   return textType(type, time.kind === 'time' ? 'time' : 'date-time')
 }
 
-function textType(string: AvroEncoder, format: TimeFormat): AvroEncoder {
+function textType(string: AvroEncoder, format: Rfc3339Format): AvroEncoder {
   const type: AvroEncoder = {
     ...string,
     write(node, to) {
@@ -69,7 +75,7 @@ function countType(integer: AvroEncoder, time: TimeType, isInteger: boolean): Av
       }
       if (!isInteger && kind !== 'time' && json.kindOf(node) === 'string')
         refuseCompactTime(json.textOf(node))
-      if (json.kindOf(node) === 'number' || parseDecimal(json.textOf(node)) !== undefined) {
+      if (json.kindOf(node) === 'number' || parseScaledDecimal(json.textOf(node)) !== undefined) {
         integer.write(node, to)
         return checkUnit(to.given, node, type, what, unit)
       }

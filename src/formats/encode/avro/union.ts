@@ -4,9 +4,9 @@
  * (formats/encode/given-value.ts).
  */
 import { memoized } from '../../../base/collections/memoized.ts'
-import { listed } from '../../input/record.ts'
-import { typesMeant, typesNamed } from '../given-value.ts'
-import type { JsonKind } from '../json-nodes.ts'
+import { quotedList } from '../../input/record.ts'
+import { typesNamedInRecord, typesNamed } from '../given-value.ts'
+import type { JsonNodeKind } from '../json-nodes.ts'
 import { Mismatch } from '../mismatch.ts'
 import type { AvroEncoder, AvroWriter, UnionChoice } from './writer.ts'
 
@@ -28,15 +28,15 @@ function nameOf({ type }: UnionChoice): string {
  * given, or else the one that needs the fewest conversions. `{"branch": value}` names its branch,
  * unless another branch can hold that object as it is.
  */
-export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
+export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
   const branches = types
     .map((type, index) => ({ type, index, isWrapped: false }))
     .sort((a, b) => rankOf(a) - rankOf(b))
   const wrapped = branches.map((branch) => ({ ...branch, isWrapped: true }))
-  const branchesFor = memoized((kind: JsonKind) =>
+  const branchesFor = memoized((kind: JsonNodeKind) =>
     branches.filter(({ type }) => type.takes.includes(kind)),
   )
-  const names = listed(types.map(({ name }) => name))
+  const names = quotedList(types.map(({ name }) => name))
   const candidatesOf = (node: number, { json, given }: AvroWriter): readonly UnionChoice[] => {
     const kind = json.kindOf(node)
     const end = json.after(node)
@@ -61,7 +61,7 @@ export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
     const named =
       name === undefined
         ? undefined
-        : choose(typesMeant(name, candidates, nameOf), node, to, noBranch)
+        : choose(typesNamedInRecord(name, candidates, nameOf), node, to, noBranch)
     return named === undefined || named instanceof Mismatch
       ? choose(candidates, node, to, noBranch)
       : named
@@ -83,7 +83,7 @@ export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
       const choice = choices.get(node) ?? decide(candidates, node, to)
       if (to.json.after(node) > node + 1) choices.set(node, choice)
       if (choice instanceof Mismatch) throw choice
-      noteRival(choice, node, to)
+      noteAlternative(choice, node, to)
       writeBranch(choice, node, to)
     },
   }
@@ -99,10 +99,14 @@ function writeBranch({ index, type, isWrapped }: UnionChoice, node: number, to: 
 }
 
 /** Records a guess if the value also fits another branch. */
-function noteRival({ type, isWrapped, rival }: UnionChoice, node: number, to: AvroWriter): void {
-  if (rival === undefined) return
-  const { name } = rival.type
-  if (rival.isWrapped && !isWrapped)
+function noteAlternative(
+  { type, isWrapped, alternative }: UnionChoice,
+  node: number,
+  to: AvroWriter,
+): void {
+  if (alternative === undefined) return
+  const { name } = alternative.type
+  if (alternative.isWrapped && !isWrapped)
     return to.given.guessNotation(
       node,
       `the type ${type.name}`,
@@ -116,7 +120,7 @@ function noteRival({ type, isWrapped, rival }: UnionChoice, node: number, to: Av
 }
 
 /** Whether the preference for `chosen` deserves a note, if `other` can hold the value too. */
-function areRivals(chosen: UnionChoice, other: UnionChoice): boolean {
+function areAmbiguous(chosen: UnionChoice, other: UnionChoice): boolean {
   if (chosen.isWrapped || other.isWrapped) return other.isWrapped
   return chosen.type.family !== undefined && chosen.type.family === other.type.family
 }
@@ -141,7 +145,7 @@ function choose(
     // No later branch can beat one that needs no conversion, so it is tried only if it could lead
     // to a note.
     if (best?.conversions === conversions) {
-      const isOpen = given.notes(best.choice.type) && areRivals(best.choice, choice)
+      const isOpen = given.wantsGuess(best.choice.type) && areAmbiguous(best.choice, choice)
       const fields = choice.isWrapped ? undefined : choice.type.fields
       if (!isOpen || (fields !== undefined && !json.hasOnly(node, fields))) continue
     }
@@ -164,6 +168,6 @@ function choose(
   }
   if (best === undefined) return nearest?.error ?? json.mismatch(node, noBranch)
   const { choice } = best
-  const rival = fitting.find((other) => other !== choice && areRivals(choice, other))
-  return rival === undefined ? choice : { ...choice, rival }
+  const alternative = fitting.find((other) => other !== choice && areAmbiguous(choice, other))
+  return alternative === undefined ? choice : { ...choice, alternative }
 }

@@ -1,9 +1,9 @@
 import { encodeVarint, encodeVarlong } from '../../../base/bytes/varint.ts'
 import type { RowBuffer } from '../../input/row-buffer.ts'
 import type { GivenValue } from '../given-value.ts'
-import type { JsonKind, JsonNodes } from '../json-nodes.ts'
+import type { JsonNodeKind, JsonNodes } from '../json-nodes.ts'
 import type { Mismatch } from '../mismatch.ts'
-import type { FieldType, TextKind } from '../serializer.ts'
+import type { SerializerField, TextKind } from '../serializer.ts'
 
 const MAX_LONG_BYTES = 10
 
@@ -15,10 +15,10 @@ export interface AvroEncoder {
   /** The type's name as a branch of a union. */
   readonly name: string
   /** The kinds of JSON that can comply with the type. */
-  readonly takes: readonly JsonKind[]
+  readonly takes: readonly JsonNodeKind[]
   /** The kinds of value as which a text cell may be read for the type. */
   readonly kinds: readonly TextKind[]
-  readonly fields?: ReadonlyMap<string, FieldType> | undefined
+  readonly fields?: ReadonlyMap<string, SerializerField> | undefined
   /**
    * The group of types that one JSON value can fit alike. A union may have several branches of one
    * family, which mean different things to consumers, so choosing among them gets a note.
@@ -87,5 +87,5 @@ export interface UnionChoice {
   /** Whether the value is written as `{"branch": value}`. */
   readonly isWrapped: boolean
   /** Another branch that can hold the value, and may be the intended one. */
-  readonly rival?: UnionChoice
+  readonly alternative?: UnionChoice
 }

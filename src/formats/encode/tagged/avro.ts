@@ -15,20 +15,20 @@ export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<
   const find = (
     type: AvroType | undefined,
     reader: Reader,
-    isInside: boolean,
+    isInTaggedField: boolean,
   ): ReturnType<FindTagged> => {
     if (type === undefined) return []
     switch (type.kind) {
       case 'null':
         return undefined
       case 'union':
-        return find(type.branches[reader.varint()], reader, isInside)
+        return find(type.branches[reader.varint()], reader, isInTaggedField)
       case 'record':
         for (const { name, type: inner, json } of type.fields.values()) {
           const path = find(
             inner,
             reader,
-            isInside || isTagged(`${type.name}.${name}`, json.get(TAGS)),
+            isInTaggedField || isTagged(`${type.name}.${name}`, json.get(TAGS)),
           )
           if (path !== undefined) return [name, ...path]
         }
@@ -39,14 +39,14 @@ export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<
         for (let count = reader.varint(); count > 0; count = reader.varint()) {
           for (let index = 0; index < count; index++) {
             const step = type.kind === 'map' ? reader.bytes(reader.varint()).toString() : index
-            const path = find(type.item, reader, isInside)
+            const path = find(type.item, reader, isInTaggedField)
             if (path !== undefined) return [step, ...path]
           }
         }
         return undefined
       default:
         skipScalar(type, reader)
-        return isInside ? [] : undefined
+        return isInTaggedField ? [] : undefined
     }
   }
   const fail = (text: string): InvalidInputError => new InvalidInputError(text)

@@ -4,7 +4,7 @@ import type { Schema } from '../../../schema-types/schema.ts'
 import { type FindTagged, type IsTagged, TAGS } from './tags.ts'
 
 /** The keywords whose subschemas describe the same value as the schema that has them. */
-const OF_SAME_VALUE = [
+const SAME_VALUE_KEYWORDS = [
   'allOf',
   'anyOf',
   'oneOf',
@@ -14,8 +14,8 @@ const OF_SAME_VALUE = [
   'dependencies',
   'dependentSchemas',
 ]
-const OF_ITEMS = ['items', 'prefixItems', 'additionalItems', 'unevaluatedItems', 'contains']
-const OF_OTHER_MEMBERS = ['additionalProperties', 'unevaluatedProperties']
+const ITEM_KEYWORDS = ['items', 'prefixItems', 'additionalItems', 'unevaluatedItems', 'contains']
+const OTHER_MEMBER_KEYWORDS = ['additionalProperties', 'unevaluatedProperties']
 
 /**
  * Returns a function that searches JSON for a value in or below a field that a data contract's rule
@@ -31,13 +31,13 @@ export async function taggedInJson(schema: Schema, isTagged: IsTagged): Promise<
     value: unknown,
     given: readonly JsonNode[],
     name: string,
-    isInside: boolean,
+    isInTaggedField: boolean,
   ): ReturnType<FindTagged> => {
     if (value === null) return undefined
     const nodes = withCombined(given)
     // The target of a dynamic reference is unknown, so it may have tags.
     const isProtected =
-      isInside ||
+      isInTaggedField ||
       nodes.some(
         (it) => (keyword(it, '$dynamicRef') ?? keyword(it, '$recursiveRef')) !== undefined,
       ) ||
@@ -47,13 +47,15 @@ export async function taggedInJson(schema: Schema, isTagged: IsTagged): Promise<
           nodes.flatMap((it) => keyword(it, TAGS)),
         ))
     if (typeof value !== 'object') return isProtected ? [] : undefined
-    const items = Array.isArray(value) ? nodes.flatMap((it) => below(it, OF_ITEMS)) : undefined
+    const items = Array.isArray(value)
+      ? nodes.flatMap((it) => subschemasOf(it, ITEM_KEYWORDS))
+      : undefined
     for (const [step, inner] of Object.entries(value)) {
       const path = items
         ? find(inner, items, name, isProtected)
         : find(
             inner,
-            nodes.flatMap((it) => ofMember(it, step)),
+            nodes.flatMap((it) => schemasOfMember(it, step)),
             `${name}.${step}`,
             isProtected,
           )
@@ -68,18 +70,20 @@ function keyword({ json }: JsonNode, name: string): unknown {
   return json instanceof Map ? json.get(name) : undefined
 }
 
-function below({ inner }: JsonNode, keywords: readonly string[]): JsonNode[] {
+function subschemasOf({ inner }: JsonNode, keywords: readonly string[]): JsonNode[] {
   return keywords.flatMap((name) => [...(inner.get(name)?.values() ?? [])])
 }
 
-function ofMember(node: JsonNode, name: string): JsonNode[] {
-  const declared = node.inner.get('properties')?.get(name) ?? below(node, OF_OTHER_MEMBERS)
-  return below(node, ['patternProperties']).concat(declared)
+function schemasOfMember(node: JsonNode, name: string): JsonNode[] {
+  const declared =
+    node.inner.get('properties')?.get(name) ?? subschemasOf(node, OTHER_MEMBER_KEYWORDS)
+  return subschemasOf(node, ['patternProperties']).concat(declared)
 }
 
 function withCombined(given: readonly JsonNode[]): JsonNode[] {
   const nodes = new Set(given)
   for (const node of nodes)
-    for (const each of below(node, OF_SAME_VALUE).concat(node.target ?? [])) nodes.add(each)
+    for (const each of subschemasOf(node, SAME_VALUE_KEYWORDS).concat(node.target ?? []))
+      nodes.add(each)
   return [...nodes]
 }

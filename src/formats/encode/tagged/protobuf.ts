@@ -2,11 +2,11 @@ import type protobuf from 'protobufjs'
 import { memoized } from '../../../base/collections/memoized.ts'
 import { parseSchema } from '../../../schema-types/parsed-schema.ts'
 import type { LinkedFile } from '../../../schema-types/protobuf/compare.ts'
-import type { Message, Option, Scope } from '../../../schema-types/protobuf/model.ts'
+import type { ProtoMessage, Option, Scope } from '../../../schema-types/protobuf/model.ts'
 import type { Schema } from '../../../schema-types/schema.ts'
 import { readIndexes } from '../../decode/protobuf-indexes.ts'
 import { ProtobufMessages } from '../../decode/protobuf-messages.ts'
-import { type FindTagged, type IsTagged, withReferences } from './tags.ts'
+import { type FindTagged, type IsTagged, reachableSchemas } from './tags.ts'
 
 /**
  * Returns a function that searches an encoded Protobuf message for a value in or below a field that
@@ -23,13 +23,13 @@ export async function taggedInProtobuf(schema: Schema, isTagged: IsTagged): Prom
   const find = (
     type: protobuf.Type,
     message: object,
-    isInside: boolean,
+    isInTaggedField: boolean,
   ): ReturnType<FindTagged> => {
     for (const field of type.fieldsArray) {
       const { name, resolvedType: inner, repeated, map } = field
       if (!Object.hasOwn(message, name)) continue
       const value = Reflect.get(message, name) as Record<string, object>
-      const isProtected = isInside || hasTag(field)
+      const isProtected = isInTaggedField || hasTag(field)
       for (const item of repeated || map ? Object.values(value) : [value]) {
         if (inner !== null && 'fieldsArray' in inner) {
           const path = find(inner, item, isProtected)
@@ -53,7 +53,7 @@ export async function taggedInProtobuf(schema: Schema, isTagged: IsTagged): Prom
  */
 async function tagsOfFields(schema: Schema): Promise<ReadonlyMap<string, readonly string[]>> {
   const tags = new Map<string, readonly string[]>()
-  const add = (scope: Scope | Message, outer: string): void => {
+  const add = (scope: Scope | ProtoMessage, outer: string): void => {
     const fullName = scope.name === '' ? outer : `${outer}.${scope.name}`
     const own = 'fields' in scope ? scope.fields : []
     for (const { number, options } of [...own, ...scope.extends.flatMap((it) => it.fields)]) {
@@ -62,7 +62,7 @@ async function tagsOfFields(schema: Schema): Promise<ReadonlyMap<string, readonl
     }
     for (const message of scope.messages) add(message, fullName)
   }
-  for (const each of withReferences(schema))
+  for (const each of reachableSchemas(schema))
     add(((await parseSchema({ ...each, type: 'PROTOBUF' })).model as LinkedFile).file, '')
   return tags
 }

@@ -53,7 +53,7 @@ function patternOf(path: string): RegExp {
 }
 
 /** Returns a schema and all the schemas that it refers to, at any depth. */
-export function withReferences(schema: Schema): Schema[] {
+export function reachableSchemas(schema: Schema): Schema[] {
   const schemas = new Set([schema])
   for (const { references } of schemas) for (const each of references) schemas.add(each.schema)
   return [...schemas]

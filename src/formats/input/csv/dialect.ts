@@ -16,7 +16,7 @@ import { sampleOf, type SampleRow } from './sample.ts'
  * The flags that describe a CSV or TSV input. Anything that is undefined is detected, or has a
  * default.
  */
-export interface CsvOptions {
+export interface CsvInputOptions {
   readonly delimiter?: string | undefined
   readonly quoting?: CsvSyntax['quoting'] | undefined
   /**
@@ -91,8 +91,8 @@ export function delimiterNameOf({ delimiter }: CsvSyntax): string {
 export function dialectOf(
   bytes: Buffer,
   isLast: boolean,
-  usual: string,
-  options: CsvOptions & {
+  defaultDelimiter: string,
+  options: CsvInputOptions & {
     readonly columns: ColumnChoice | undefined
     readonly onNote: (text: string) => void
   },
@@ -106,25 +106,25 @@ export function dialectOf(
   const chosen = chosenNamesOf(options.columns)
   const sample = bytes.subarray(0, start.position + MAX_NAMES_BYTES)
   const hasTitles = options.skipLines === undefined && options.hasHeader !== false
-  const candidates = (given === undefined ? [...new Set([usual, ...DELIMITERS])] : [given]).map(
-    (delimiter) => {
-      const quoting = options.quoting ?? 'double'
-      const syntax = {
-        delimiter: delimiter.charCodeAt(0),
-        quoting,
-        endsAtReturn,
-        skipsBlanks: false,
-      }
-      const { rows, needsMore } = sampleOf(
-        sample,
-        start,
-        syntax,
-        isLast && sample.length === bytes.length,
-      )
-      const header = hasTitles ? findHeader(rows, chosen) : 0
-      return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
-    },
-  )
+  const candidates = (
+    given === undefined ? [...new Set([defaultDelimiter, ...DELIMITERS])] : [given]
+  ).map((delimiter) => {
+    const quoting = options.quoting ?? 'double'
+    const syntax = {
+      delimiter: delimiter.charCodeAt(0),
+      quoting,
+      endsAtReturn,
+      skipsBlanks: false,
+    }
+    const { rows, needsMore } = sampleOf(
+      sample,
+      start,
+      syntax,
+      isLast && sample.length === bytes.length,
+    )
+    const header = hasTitles ? findHeader(rows, chosen) : 0
+    return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
+  })
   if (candidates.every(({ needsMore }) => needsMore)) {
     if (sample.length === bytes.length) return undefined
     if (candidates.every(({ rows }) => rows.length === 0)) {
@@ -174,9 +174,10 @@ function withoutOutranked(
 ): readonly CsvDialect[] {
   const lineOf = ({ rows }: CsvDialect): number => rows[0]?.line ?? 0
   const headerLine = Math.min(...candidates.filter(showsDelimiter).map(lineOf))
-  const [usual] = candidates
+  const [defaultDialect] = candidates
   const isOneColumn =
-    usual?.titles.length === 0 && usual.rows.every(({ cells }) => cells.length === 1)
+    defaultDialect?.titles.length === 0 &&
+    defaultDialect.rows.every(({ cells }) => cells.length === 1)
   return candidates.filter((dialect) => {
     const {
       titles: [title],
@@ -185,7 +186,11 @@ function withoutOutranked(
     } = dialect
     if (title === undefined) return true
     if (lineOf(dialect) > headerLine) return false
-    if (!isOneColumn || title.cells.length > 1 || bareQuotesOf(dialect) < bareQuotesOf(usual))
+    if (
+      !isOneColumn ||
+      title.cells.length > 1 ||
+      bareQuotesOf(dialect) < bareQuotesOf(defaultDialect)
+    )
       return true
     if (isEvidentHeader(rows, dialect.titles, chosen)) return true
     onNote(
@@ -212,7 +217,7 @@ function bareQuotesOf({ rows }: CsvDialect): number {
  * The measures by which candidate delimiters are ranked, the most important first. For each, the
  * lower number is better.
  */
-const FAULTS: readonly ((dialect: CsvDialect) => number)[] = [
+const PENALTIES: readonly ((dialect: CsvDialect) => number)[] = [
   misfitsOf,
   // A wrong delimiter may treat the real header as a title, and then occur by chance in the data.
   ({ titles }) => titles.length,
@@ -229,9 +234,9 @@ function bestOf(
 ): CsvDialect | undefined {
   const widthOf = ({ rows }: CsvDialect): number => rows[0]?.cells.length ?? 0
   let best = candidates.filter((dialect) => widthOf(dialect) > 1)
-  for (const faultsOf of FAULTS) {
-    const least = Math.min(...best.map(faultsOf))
-    best = best.filter((dialect) => faultsOf(dialect) === least)
+  for (const penaltyOf of PENALTIES) {
+    const least = Math.min(...best.map(penaltyOf))
+    best = best.filter((dialect) => penaltyOf(dialect) === least)
   }
   const [first = candidates[0], second] = best.sort((a, b) => widthOf(b) - widthOf(a))
   if (first === undefined || second === undefined) return first

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import type { Field, InputTable } from '../../../records/input-table.ts'
-import { MAX_COLUMNS } from '../limits.ts'
+import type { InputField, InputTable } from '../../../records/input-table.ts'
+import { MAX_INPUT_COLUMNS } from '../limits.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import { Views } from '../../../base/bytes/views.ts'
@@ -22,7 +22,7 @@ export interface CsvSyntax {
 }
 
 /** The result of a scan if the bytes end before the row does. */
-export const INCOMPLETE = -1
+export const INCOMPLETE_ROW = -1
 /**
  * The result for a field whose opening quote is ordinary text, because the field continues after
  * the next quote.
@@ -52,7 +52,7 @@ const HAS_ESCAPES = 2
  * because they make a string of every field, and the fast ones cannot distinguish a null, which is
  * an empty field, from an empty text, which is `""`.
  */
-export class CsvFields {
+export class CsvRowScanner {
   count = 0
   /** The number of line ends in the row, including its own. */
   lines = 0
@@ -86,19 +86,23 @@ export class CsvFields {
     const { bytes } = views
     const { delimiter, quoting, skipsBlanks } = this.#syntax
     this.count = this.lines = this.bareQuotes = 0
-    for (let at = start; this.count < MAX_COLUMNS; at++) {
+    for (let at = start; this.count < MAX_INPUT_COLUMNS; at++) {
       if (skipsBlanks) while (bytes[at] === BLANK) at++
       const isQuoted = at < bytes.length && bytes[at] === QUOTE && quoting !== 'none'
       const end = isQuoted ? this.#quoted(at, isLast) : NOT_QUOTED
       at = end === NOT_QUOTED ? this.#plain(at) : end
-      if (at === INCOMPLETE || (at === bytes.length && !isLast)) return INCOMPLETE
+      if (at === INCOMPLETE_ROW || (at === bytes.length && !isLast)) return INCOMPLETE_ROW
       this.count++
       if (at < bytes.length && bytes[at] === delimiter) continue
       this.lines++
       const next = this.#afterLineEnd(at)
-      return next === bytes.length && bytes[next - 1] !== LINE_FEED && !isLast ? INCOMPLETE : next
+      return next === bytes.length && bytes[next - 1] !== LINE_FEED && !isLast
+        ? INCOMPLETE_ROW
+        : next
     }
-    throw new InvalidArgumentError(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
+    throw new InvalidArgumentError(
+      `it has more than ${MAX_INPUT_COLUMNS} columns, which is the limit`,
+    )
   }
 
   /**
@@ -159,7 +163,7 @@ export class CsvFields {
   }
 
   /** Makes a field's bytes the key or value of the next row of `to`. */
-  place(field: number, to: InputTable, as: Field): void {
+  place(field: number, to: InputTable, as: InputField): void {
     if (this.#hasEscapes(field)) return this.#buffer.place(this.#unescape(field), to, as)
     const start = this.#get(field, START)
     to.setRange(to.count, as, this.#views, start, this.#get(field, END) - start)
@@ -241,7 +245,7 @@ export class CsvFields {
         return end
       }
     }
-    if (!isLast) return INCOMPLETE
+    if (!isLast) return INCOMPLETE_ROW
     throw new InvalidArgumentError('a field begins with a quote that is never closed', {
       hint: '--quoting none takes all quotes for text',
     })

@@ -39,16 +39,18 @@ const YEAR = /^(?:19|20)\d\d\b(?![-./])/
  */
 export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]): number {
   if (wantedOf(chosen).some((name) => hasCell(rows[0], name))) return 0
-  const heading = [...rows.keys()].slice(0, MAX_TITLE_ROWS).filter((index) => heads(rows, index))
+  const heading = [...rows.keys()]
+    .slice(0, MAX_TITLE_ROWS)
+    .filter((index) => canBeHeader(rows, index))
   const [first = 0] = heading
   const possible = heading.filter(
     (index) =>
       (index === first && rows[index]?.followsBlankLine === true) ||
       followsTitles(rows, index) ||
-      headsRecords(rows, index),
+      isRecordHeader(rows, index),
   )
   const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) =>
-    hasWanted(rows[index], chosen),
+    hasChosenNames(rows[index], chosen),
   )
   const hasNames = (index: number): boolean =>
     index + 1 < rows.length && !looksLikeData(rows[index])
@@ -56,7 +58,7 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
     (index) => hasNames(index) && (index === first || rows[index]?.followsBlankLine),
   )
   const isBelowTitles =
-    first + 1 < rows.length && rows.slice(0, first).every((row) => filledIn(row) === 1)
+    first + 1 < rows.length && rows.slice(0, first).every((row) => filledCellCount(row) === 1)
   return named ?? likely ?? (isBelowTitles ? first : 0)
 }
 
@@ -67,7 +69,8 @@ export function isEvidentHeader(
   chosen: readonly string[],
 ): boolean {
   if (header === undefined) return false
-  if (hasWanted(header, chosen) || hasUsualName(header) || namesData(header, below)) return true
+  if (hasChosenNames(header, chosen) || hasUsualName(header) || hasNameAboveData(header, below))
+    return true
   if (isProse(header)) return false
   return (
     (header.followsBlankLine && below[0]?.followsBlankLine !== true) ||
@@ -83,7 +86,7 @@ function hasUsualName({ cells }: SampleRow): boolean {
  * Whether the header has a word above a column of numbers, dates or similar data. A few of that
  * column's cells may be words such as "n/a".
  */
-function namesData(header: SampleRow, below: readonly SampleRow[]): boolean {
+function hasNameAboveData(header: SampleRow, below: readonly SampleRow[]): boolean {
   const isValue = (cell: string): boolean => isData(cell.replace(/[\p{Sc}%]/u, ''))
   return header.cells.some((name, column) => {
     const cells = below.map((row) => row.cells[column] ?? '').filter((cell) => cell !== '')
@@ -138,7 +141,12 @@ export function findDataInHeader(
 export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolean {
   const isUnit = (unit: string, column: number): boolean => {
     const cells = below.map((row) => row.cells[column]?.trim() ?? '').filter((cell) => cell !== '')
-    return UNIT.test(unit) && !isNumber(unit) && cells.length > 1 && cells.every(isNumber)
+    return (
+      UNIT.test(unit) &&
+      !isFormattedNumber(unit) &&
+      cells.length > 1 &&
+      cells.every(isFormattedNumber)
+    )
   }
   const cells = first?.cells.map((cell) => cell.trim()) ?? []
   const filled = [...cells.entries()].filter(([, cell]) => cell !== '' && cell !== '-')
@@ -149,14 +157,14 @@ export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolea
 
 function kindOf(cell: string): 'number' | 'date' | 'other' | 'word' {
   if (DATE.test(cell)) return 'date'
-  return isNumber(cell) ? 'number' : isData(cell) ? 'other' : 'word'
+  return isFormattedNumber(cell) ? 'number' : isData(cell) ? 'other' : 'word'
 }
 
 /**
  * Whether a cell is a number as a spreadsheet displays one, perhaps with separators, a currency or
  * a percent sign.
  */
-export function isNumber(cell: string): boolean {
+export function isFormattedNumber(cell: string): boolean {
   return NUMBER.test(cell)
 }
 
@@ -168,7 +176,7 @@ function wantedOf(chosen: readonly string[]): readonly string[] {
  * Whether a row has all the column names that the user has chosen, or `key` and `value` if there
  * are none.
  */
-export function hasWanted(row: SampleRow | undefined, chosen: readonly string[]): boolean {
+export function hasChosenNames(row: SampleRow | undefined, chosen: readonly string[]): boolean {
   return wantedOf(chosen).every((name) => hasCell(row, name))
 }
 
@@ -181,15 +189,15 @@ function hasCell(row: SampleRow | undefined, name: string): boolean {
  * A table of words can have that row as data, so something must set it apart: a blank line, the
  * data below it, or its letter case.
  */
-function headsRecords(rows: readonly SampleRow[], index: number): boolean {
+function isRecordHeader(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
-  if (header === undefined || !hasWanted(header, []) || looksLikeData(header)) return false
+  if (header === undefined || !hasChosenNames(header, []) || looksLikeData(header)) return false
   if (below.length === 0) return false
   const above = rows.slice(0, index)
   const isCapital = ({ cells }: SampleRow): boolean => /^[#\p{Lu}]/u.test(cells[0] ?? '')
   const isApart = header.followsBlankLine || above.every(isCapital) !== isCapital(header)
   const hasCapitals = above.every(isCapital) && ![header, ...below].every(isCapital)
-  const beginsData = namesData(header, below) && !namesData(header, above.slice(1))
+  const beginsData = hasNameAboveData(header, below) && !hasNameAboveData(header, above.slice(1))
   return header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))
     ? (index === 1 && isApart) || hasCapitals || beginsData
     : hasCapitals && (header.followsBlankLine || beginsData)
@@ -202,9 +210,9 @@ function headsRecords(rows: readonly SampleRow[], index: number): boolean {
 function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   const header = rows[index]
   if (header === undefined) return false
-  const isOfRecords = hasWanted(header, [])
+  const isOfRecords = hasChosenNames(header, [])
   const hasNames =
-    isOfRecords || hasUsualName(header) || (index === 1 && namesData(header, rows.slice(2)))
+    isOfRecords || hasUsualName(header) || (index === 1 && hasNameAboveData(header, rows.slice(2)))
   const above = rows.slice(0, index)
   // Years are common as the names of columns.
   const beginsWithData = above[0]?.cells.some((cell) => isData(cell) && !YEAR.test(cell)) === true
@@ -215,7 +223,7 @@ function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   return above.every(
     (row) =>
       row.extent < header.extent ||
-      filledIn(row) * 2 <= filledIn(header) ||
+      filledCellCount(row) * 2 <= filledCellCount(header) ||
       (isProse(row) && !isProse(header)) ||
       ((header.followsBlankLine || isOfRecords) && isLabel(row)),
   )
@@ -235,26 +243,26 @@ export function fits(header: SampleRow, row: SampleRow): boolean {
  * Whether the row at `index` could be the header: most rows below it fit it, and it has a name for
  * most of their columns.
  */
-function heads(rows: readonly SampleRow[], index: number): boolean {
+function canBeHeader(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
   if (header === undefined) return false
   const fitting = below.filter((row) => fits(header, row))
   const misfits = below.length - fitting.length
   // A row of one cell needs more evidence, because several one-cell titles fit each other.
-  if (misfits > (filledIn(header) === 1 ? Math.min(1, fitting.length) : fitting.length))
+  if (misfits > (filledCellCount(header) === 1 ? Math.min(1, fitting.length) : fitting.length))
     return false
   // The first column may lack a name, because pandas writes its index so.
   const unnamed = header.cells.filter(
     (name, column) => column > 0 && name.trim() === '' && hasData(fitting, column),
   )
-  return unnamed.length < filledIn(header)
+  return unnamed.length < filledCellCount(header)
 }
 
 export function hasData(rows: readonly SampleRow[], column: number): boolean {
   return rows.some(({ cells }) => (cells[column] ?? '').trim() !== '')
 }
 
-function filledIn({ cells }: SampleRow): number {
+function filledCellCount({ cells }: SampleRow): number {
   return cells.filter((cell) => cell.trim() !== '').length
 }
 

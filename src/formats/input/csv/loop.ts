@@ -7,7 +7,7 @@ import { Views } from '../../../base/bytes/views.ts'
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
-import { type CsvFields, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
+import { type CsvRowScanner, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
 
 /**
  * The functions that `csv.c` exports. All but `csvScan` and `csvJsonBytes` return addresses in its
@@ -37,7 +37,7 @@ const COUNT = 3
 const FIELDS = 4
 
 /** The result for a row that the loop leaves to {@link CsvRowScanner.scan}. */
-export const DECLINED = -1
+export const ROW_DECLINED = -1
 
 /**
  * Returns the loop, or undefined if WebAssembly cannot run or the column names together are too
@@ -115,9 +115,9 @@ export class CsvLoop {
    * Moves `fields` to the next row, which begins at `start`. Returns the position after it, or
    * {@link ROW_DECLINED}.
    */
-  scan(window: Views, start: number, fields: CsvFields): number {
+  scan(window: Views, start: number, fields: CsvRowScanner): number {
     if (this.#rowsLeft === 0) this.#scanAhead(window, start)
-    if (this.#rowsLeft === 0) return DECLINED
+    if (this.#rowsLeft === 0) return ROW_DECLINED
     const rows = this.#rows
     const at = this.#rowIndex
     fields.moveTo(window, rows, at + FIELDS)

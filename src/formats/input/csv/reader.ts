@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
-import { type Field, type InputTable, VALUE } from '../../../records/input-table.ts'
+import { type InputField, type InputTable, VALUE } from '../../../records/input-table.ts'
 import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
 import { distinctNames } from '../names.ts'
-import { atLine, InvalidLineError, quoted } from '../record.ts'
+import { atLine, InvalidLineError, quotedExcerpt } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
@@ -14,28 +14,28 @@ import { asBuffer, type Views } from '../../../base/bytes/views.ts'
 import {
   chosenNamesOf,
   type CsvDialect,
-  type CsvOptions,
+  type CsvInputOptions,
   delimiterNameOf,
   dialectOf,
 } from './dialect.ts'
-import { CsvFields, INCOMPLETE } from './fields.ts'
+import { CsvRowScanner, INCOMPLETE_ROW } from './fields.ts'
 import {
   beginsWithUnits,
   findDataInHeader,
   fits,
   hasData,
-  hasWanted,
+  hasChosenNames,
   isEvidentHeader,
   isProse,
 } from './header.ts'
-import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
+import { type CsvLoop, ROW_DECLINED, findCsvLoop } from './loop.ts'
 import { repeatsHeader, withoutLineEnd } from './repeated-header.ts'
 import type { SampleRow } from './sample.ts'
 import { ColumnSums } from './totals.ts'
 
 const BLANK = 0x20
 
-interface ReadingOptions extends CsvOptions, TableOptions {
+interface ReadingOptions extends CsvInputOptions, TableOptions {
   /**
    * Whether the format is only a guess, so that the first rows must prove that the text is a table.
    */
@@ -68,7 +68,7 @@ export class CsvReader implements TextReader {
       rows.clear()
       while (this.position < bytes.length && !to.isFull) {
         const next = rows.scan(window, this.position, isLast)
-        if (next === INCOMPLETE || rows.mayBeTotals(this.line, bytes, next, isLast)) return
+        if (next === INCOMPLETE_ROW || rows.mayBeTotals(this.line, bytes, next, isLast)) return
         rows.add(this.line, bytes, this.position, next, to)
         this.position = next
         this.line += rows.fields.lines
@@ -92,7 +92,7 @@ export class CsvReader implements TextReader {
     const isExport = dialect.rows[0]?.cells.includes('timestampType') === true
     if (isExport || this.#options.hasLargeRows === true) this.maxRowBytes = MAX_LARGE_ROW_BYTES
     if (dialect.titles.length > 0) {
-      const title = quoted(dialect.titles[0]?.cells.find((cell) => cell !== '') ?? '')
+      const title = quotedExcerpt(dialect.titles[0]?.cells.find((cell) => cell !== '') ?? '')
       this.#options.onNote(
         `line ${line} names the columns, and what stands above it (${title}) is left out; --skip-lines N decides where the table begins`,
       )
@@ -143,7 +143,7 @@ interface Columns {
  * columns. The object is also the `Row` through which `Table` reads the current row.
  */
 class CsvRows implements Row {
-  readonly fields: CsvFields
+  readonly fields: CsvRowScanner
   readonly #dialect: CsvDialect
   readonly #options: ReadingOptions
   readonly #unescaped = new RowBuffer()
@@ -161,7 +161,7 @@ class CsvRows implements Row {
   #isRepeatNoted = false
 
   constructor(dialect: CsvDialect, options: ReadingOptions) {
-    this.fields = new CsvFields(dialect.syntax, this.#unescaped)
+    this.fields = new CsvRowScanner(dialect.syntax, this.#unescaped)
     this.#dialect = dialect
     this.#options = options
   }
@@ -178,8 +178,8 @@ class CsvRows implements Row {
    */
   scan(window: Views, start: number, isLast: boolean): number {
     const loop = this.#loop
-    const next = loop?.scan(window, start, this.fields) ?? DECLINED
-    if (loop === undefined || next === DECLINED) {
+    const next = loop?.scan(window, start, this.fields) ?? ROW_DECLINED
+    if (loop === undefined || next === ROW_DECLINED) {
       this.#jsonStart = this.#jsonEnd = 0
       return this.fields.scan(window, start, isLast)
     }
@@ -202,7 +202,7 @@ class CsvRows implements Row {
     if (bytes.subarray(end).some((byte) => byte > BLANK && byte !== delimiter)) return false
     if (!isLast) return true
     throw new InvalidArgumentError(
-      `the last row has ${quoted(label)} and the sums of the columns, so it is a row of totals`,
+      `the last row has ${quotedExcerpt(label)} and the sums of the columns, so it is a row of totals`,
       {
         hint: `"head -n ${line - 1} FILE | kafkats import …" leaves it out, and --whole-row takes it for data`,
       },
@@ -263,7 +263,7 @@ class CsvRows implements Row {
     }
     if (cell === undefined) return
     throw new InvalidArgumentError(
-      `it should name the columns, but ${quoted(cell)} looks like data`,
+      `it should name the columns, but ${quotedExcerpt(cell)} looks like data`,
       {
         hint: `--no-header or --columns NAME,… reads it as a row, and --skip-lines ${line - 1} takes it for the names`,
       },
@@ -304,7 +304,7 @@ class CsvRows implements Row {
     const times = new TimeColumn(options)
     const table = new Table(names, { ...options, text, times })
     table.announce()
-    const other = below.find((row) => hasWanted(row, []))
+    const other = below.find((row) => hasChosenNames(row, []))
     if (hasHeader && table.layout.isWholeRow && other !== undefined)
       onNote(
         `line ${other.line} is read as data; if it names the columns, give --skip-lines ${other.line - 1}`,
@@ -315,7 +315,7 @@ class CsvRows implements Row {
     })
     const cells = text.sample.map((row) => row[table.layout.timestamp]?.trim() ?? '')
     for (const cell of cells) table.dates.learn(cell)
-    times.preview(cells)
+    times.setSample(cells)
     const used = names.findLastIndex((name) => name !== undefined) + 1
     const empty = [...names.keys()].filter((column) => column < used && names[column] === undefined)
     return {
@@ -350,7 +350,7 @@ class CsvRows implements Row {
     return this.fields.bytesOf(column)
   }
 
-  placeText(column: number, to: InputTable, field: Field): void {
+  placeText(column: number, to: InputTable, field: InputField): void {
     this.fields.place(column, to, field)
   }
 

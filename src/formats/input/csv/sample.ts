@@ -5,7 +5,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
-import { CsvFields, type CsvSyntax, INCOMPLETE } from './fields.ts'
+import { CsvRowScanner, type CsvSyntax, INCOMPLETE_ROW } from './fields.ts'
 
 const MAX_ROWS = 100
 const MAX_BLANK_ROWS = 10_000
@@ -45,7 +45,7 @@ export function sampleOf(
   isLast: boolean,
 ): { readonly rows: SampleRow[]; readonly needsMore: boolean } {
   const buffer = new RowBuffer()
-  const fields = new CsvFields(syntax, buffer)
+  const fields = new CsvRowScanner(syntax, buffer)
   const views = new Views(bytes)
   const rows: SampleRow[] = []
   let { position, line } = start
@@ -60,7 +60,7 @@ export function sampleOf(
       if (error instanceof InvalidArgumentError) return { rows, needsMore: false }
       throw error
     }
-    if (next === INCOMPLETE) break
+    if (next === INCOMPLETE_ROW) break
     buffer.length = 0
     const cells = Array.from({ length: fields.extent }, (_, field) =>
       asBuffer(fields.bytesOf(field)).toString('utf8', 0, MAX_CELL_BYTES),

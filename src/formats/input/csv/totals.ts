@@ -1,6 +1,6 @@
 import { asBuffer } from '../../../base/bytes/views.ts'
-import type { CsvFields } from './fields.ts'
-import { isNumber } from './header.ts'
+import type { CsvRowScanner } from './fields.ts'
+import { isFormattedNumber } from './header.ts'
 
 const TOTAL = /^(?:(?:sub|grand )?totals?|sum):?$/i
 /**
@@ -38,7 +38,7 @@ export class ColumnSums {
     this.#withCommas = new Float64Array(columnCount)
   }
 
-  add(fields: CsvFields): void {
+  add(fields: CsvRowScanner): void {
     this.#hasRows = true
     const withPoints = this.#withPoints
     const withCommas = this.#withCommas
@@ -55,7 +55,7 @@ export class ColumnSums {
    * Returns the label of a row of totals: an unquoted word such as Total or Sum, followed by
    * nothing but the sums of the rows so far. Returns undefined for any other row.
    */
-  findTotalLabel(fields: CsvFields): string | undefined {
+  findTotalLabel(fields: CsvRowScanner): string | undefined {
     let first = 0
     while (first < fields.count - 1 && fields.isNull(first)) first++
     if (TOTAL_LENGTHS.get(fields.initialsOf(first))?.includes(fields.lengthOf(first)) !== true)
@@ -66,7 +66,7 @@ export class ColumnSums {
     const label = cells[first] ?? ''
     const others = [...cells.keys()].filter((column) => column > first && cells[column] !== '')
     const isSum = (column: number): boolean =>
-      isNumber(cells[column] ?? '') && this.#isSum(fields, column)
+      isFormattedNumber(cells[column] ?? '') && this.#isSum(fields, column)
     return this.#hasRows && TOTAL.test(label) && others.length > 0 && others.every(isSum)
       ? label
       : undefined
@@ -76,7 +76,7 @@ export class ColumnSums {
    * Whether a cell is its column's sum, allowing for a spreadsheet's rounding to the places that it
    * displays.
    */
-  #isSum(fields: CsvFields, column: number): boolean {
+  #isSum(fields: CsvRowScanner, column: number): boolean {
     const digits = this.#digitsOf(fields, column)
     const isNear = (sum = 0, scale: number): boolean =>
       Math.abs(sum * scale - digits) <= 0.5 + Math.abs(digits) * RELATIVE_ERROR
@@ -90,7 +90,7 @@ export class ColumnSums {
    * Returns the digits of a cell as one signed integer, and sets both scales. Returns 0 for a word,
    * a date or a time.
    */
-  #digitsOf(fields: CsvFields, column: number): number {
+  #digitsOf(fields: CsvRowScanner, column: number): number {
     const { written } = fields
     const start = fields.startOf(column)
     let digits = 0

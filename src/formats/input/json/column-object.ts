@@ -36,25 +36,25 @@ export function mayBeColumnObject(start: Buffer): boolean {
 export async function* asRowObjects(
   chunks: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, void> {
-  let held: Buffer[] | undefined = []
-  let heldBytes = 0
+  let buffered: Buffer[] | undefined = []
+  let bufferedBytes = 0
   let hasLineEnded = false
   for await (const chunk of chunks) {
-    if (held === undefined) {
+    if (buffered === undefined) {
       yield chunk
       continue
     }
-    held.push(Buffer.from(chunk))
-    heldBytes += chunk.length
+    buffered.push(Buffer.from(chunk))
+    bufferedBytes += chunk.length
     const rest: number = hasLineEnded ? 0 : chunk.indexOf(LINE_FEED)
     hasLineEnded = rest !== -1
-    if (heldBytes <= MAX_ROW_BYTES && (!hasLineEnded || chunk.subarray(rest).every(isBlank)))
+    if (bufferedBytes <= MAX_ROW_BYTES && (!hasLineEnded || chunk.subarray(rest).every(isBlank)))
       continue
-    yield* held
-    held = undefined
+    yield* buffered
+    buffered = undefined
   }
-  if (held === undefined) return
-  const bytes = Buffer.concat(held.splice(0))
+  if (buffered === undefined) return
+  const bytes = Buffer.concat(buffered.splice(0))
   const table = findTable(bytes)
   if (table === undefined) yield bytes
   else yield* rowsOf(bytes, table)

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import type { Field, InputTable } from '../../../records/input-table.ts'
+import type { InputField, InputTable } from '../../../records/input-table.ts'
 import {
   afterValue,
   BACKSLASH,
@@ -17,14 +17,14 @@ import {
   ZERO,
 } from '../../../base/text/json-scan.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
-import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
+import { MAX_INPUT_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 
 /** The result of a scan if the bytes end before the JSON does. */
-export const INCOMPLETE = -1
+export const INCOMPLETE_JSON = -1
 
 /**
  * The byte that each character after a backslash stands for; 0 for `u` and for an invalid escape.
@@ -99,7 +99,7 @@ export class JsonItems {
     this.hasNonFinite = false
     let at = this.#afterBlanks(start + 1)
     if (bytes[at] === close) return at + 1
-    for (let item = 0; item < MAX_COLUMNS; item++) {
+    for (let item = 0; item < MAX_INPUT_COLUMNS; item++) {
       if (isObject) {
         if (bytes[at] !== QUOTE) return this.#unexpected(at)
         this.nameStarts[item] = at
@@ -116,7 +116,7 @@ export class JsonItems {
       at = this.#afterBlanks(at + 1)
     }
     throw new InvalidArgumentError(
-      `it has more than ${MAX_COLUMNS} fields or headers, which is the limit`,
+      `it has more than ${MAX_INPUT_COLUMNS} fields or headers, which is the limit`,
     )
   }
 
@@ -147,7 +147,7 @@ export class JsonItems {
   }
 
   /** Makes the UTF-8 of a string the key or value of the next row of `to`. */
-  placeText(item: number, to: InputTable, field: Field): void {
+  placeText(item: number, to: InputTable, field: InputField): void {
     const start = (this.#starts[item] ?? 0) + 1
     const end = (this.#ends[item] ?? 0) - 1
     if (this.#hasEscapes[item] === true) this.#buffer.place(this.#unescape(start, end), to, field)
@@ -281,7 +281,7 @@ export class JsonItems {
 
   #unexpected(at: number): number {
     const { bytes } = this.#views
-    if (at >= bytes.length) return INCOMPLETE
+    if (at >= bytes.length) return INCOMPLETE_JSON
     throw unexpectedAt(bytes, at)
   }
 }

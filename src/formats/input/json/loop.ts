@@ -5,7 +5,7 @@
  */
 import { Views } from '../../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
-import type { Field, InputTable } from '../../../records/input-table.ts'
+import type { InputField, InputTable } from '../../../records/input-table.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
@@ -34,7 +34,7 @@ const HEADER_COUNT = 4
 const CELL_NUMBERS = 5
 
 /** The result for an object that the loop leaves to `JsonItems`. */
-export const DECLINED = -1
+export const OBJECT_DECLINED = -1
 
 /**
  * Returns the loop, or undefined if WebAssembly cannot run.
@@ -95,7 +95,7 @@ export class ObjectLoop {
     if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) this.#load(window, start)
     if (names !== this.#names) this.#loadNames(names)
     const end = this.#takesNames ? this.#scan(start - this.#origin) : 0
-    return end === 0 ? DECLINED : this.#origin + (this.#outputBytes = end)
+    return end === 0 ? OBJECT_DECLINED : this.#origin + (this.#outputBytes = end)
   }
 
   /**
@@ -156,7 +156,7 @@ export class ObjectLoop {
     return digitsOf(this.#input, this.#cell(column, START), this.#cell(column, END))
   }
 
-  placeText(column: number, to: InputTable, field: Field): void {
+  placeText(column: number, to: InputTable, field: InputField): void {
     const start = this.#roomStart + this.#cell(column, START)
     to.setRange(to.count, field, this.#room, start, this.#cell(column, OUTPUT_SIZE))
   }

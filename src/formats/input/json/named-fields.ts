@@ -13,7 +13,7 @@ export class NamedFields {
    * Whether the field has been found or has a pending error, so that an object may lack it without
    * another search.
    */
-  isExpected(field: string): boolean {
+  isTracked(field: string): boolean {
     return this.#errors.has(field)
   }
 

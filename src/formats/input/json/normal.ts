@@ -29,7 +29,7 @@ const END_OF_INDEXES = 2 ** 32 - 1
  * of its numbers. It is rewritten as text, because a parsed object such as `{"999":0}` takes
  * hundreds of times its size, and one with the name `__proto__` loses that member.
  */
-export function normalJson(json: Buffer): Buffer {
+export function normalizeInputJson(json: Buffer): Buffer {
   const bytes = compactJson(json) ?? json
   if (bytes.length > MAX_REWRITTEN_BYTES || !NOT_NORMAL.test(bytes.toString('latin1'))) return bytes
   let at = 0

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { UTF8_MARK } from '../../../base/text/charset.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
-import type { Field, InputTable } from '../../../records/input-table.ts'
+import type { InputField, InputTable } from '../../../records/input-table.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
@@ -11,13 +11,13 @@ import { LINE_FEED, LOOP_FROM_BYTES, type TextReader } from '../text-reader.ts'
 import { isPlainCell } from '../value-column.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { INCOMPLETE, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
-import { DECLINED, findObjectLoop, type ObjectLoop } from './loop.ts'
-import { normalJson } from './normal.ts'
-import { type Ahead, JsonTables } from './tables.ts'
+import { INCOMPLETE_JSON, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
+import { OBJECT_DECLINED, findObjectLoop, type ObjectLoop } from './loop.ts'
+import { normalizeInputJson } from './normal.ts'
+import { type LookAheadResult, JsonTables } from './tables.ts'
 
 /** The last token that the reader has passed outside the objects. */
-type Place = 'start' | '[' | 'object' | ',' | ']'
+type LastToken = 'start' | '[' | 'object' | ',' | ']'
 
 /** The amount of input that is searched for a field that a flag names and an object lacks. */
 const LOOK_AHEAD_BYTES = 64 * 1024 * 1024
@@ -52,7 +52,7 @@ export class JsonReader implements TextReader, Row {
   readonly #hasValueSchema: boolean
   #views = new Views()
   #end = 0
-  #place: Place = 'start'
+  #lastToken: LastToken = 'start'
   #isList = false
 
   constructor(options: TableOptions) {
@@ -70,7 +70,7 @@ export class JsonReader implements TextReader, Row {
         const table = this.#scan(window, isLast)
         if (table === undefined) return
         table.add(this, this.line, to)
-        this.#place = 'object'
+        this.#lastToken = 'object'
         this.position = this.#end
         this.line += this.#cells.lineFeeds
         if (to.isFull) return
@@ -91,12 +91,12 @@ export class JsonReader implements TextReader, Row {
     if (this.#loop !== undefined && this.#last !== undefined) {
       this.#cells = this.#loop
       this.#end = this.#loop.scan(window, this.position, this.#last.names)
-      if (this.#end !== DECLINED)
+      if (this.#end !== OBJECT_DECLINED)
         return this.#isLineComplete(bytes, isLast) ? this.#last.table : undefined
     }
     this.#cells = this.#items
     this.#end = this.#items.scan(window, this.position)
-    if (this.#end !== INCOMPLETE)
+    if (this.#end !== INCOMPLETE_JSON)
       return this.#isLineComplete(bytes, isLast) ? this.#table(bytes, isLast) : undefined
     if (isLast) throw new NotJsonError('the input ends before the object does')
     if (this.#isAtExport(bytes)) this.maxRowBytes = MAX_LARGE_ROW_BYTES
@@ -107,23 +107,23 @@ export class JsonReader implements TextReader, Row {
   #findObject(bytes: Buffer): boolean {
     for (; this.position < bytes.length; this.position++) {
       const byte = bytes[this.position]
-      const place = this.#place
-      const needsComma = this.#isList && place === 'object'
-      if (byte === OPEN_OBJECT && !needsComma && place !== ']') return true
+      const lastToken = this.#lastToken
+      const needsComma = this.#isList && lastToken === 'object'
+      if (byte === OPEN_OBJECT && !needsComma && lastToken !== ']') return true
       if (byte === LINE_FEED) this.line++
       if (isBlank(byte)) continue
-      if (byte === OPEN_LIST && (place === 'start' || place === ']')) this.#place = '['
-      else if (byte === COMMA && needsComma) this.#place = ','
-      else if (byte === CLOSE_LIST && (place === '[' || needsComma)) this.#place = ']'
+      if (byte === OPEN_LIST && (lastToken === 'start' || lastToken === ']')) this.#lastToken = '['
+      else if (byte === COMMA && needsComma) this.#lastToken = ','
+      else if (byte === CLOSE_LIST && (lastToken === '[' || needsComma)) this.#lastToken = ']'
       // Concatenated files have a byte order mark where each of them began.
       else if (UTF8_MARK.equals(bytes.subarray(this.position, this.position + UTF8_MARK.length)))
         this.position += UTF8_MARK.length - 1
       else
         throw Object.assign(
           unexpectedAt(bytes, this.position),
-          place === 'start' ? {} : { hint: 'each record must be a JSON object' },
+          lastToken === 'start' ? {} : { hint: 'each record must be a JSON object' },
         )
-      this.#isList = this.#place === '[' || this.#place === ','
+      this.#isList = this.#lastToken === '[' || this.#lastToken === ','
     }
     return false
   }
@@ -168,7 +168,7 @@ export class JsonReader implements TextReader, Row {
    * Searches the later objects for one whose names pass the test. Returns undefined if more input
    * is needed.
    */
-  #search(test: (names: string) => boolean, isLast: boolean): Ahead | undefined {
+  #search(test: (names: string) => boolean, isLast: boolean): LookAheadResult | undefined {
     const { bytes } = this.#views
     const items = new JsonItems(this.#buffer)
     let names: readonly Buffer[] = []
@@ -176,7 +176,7 @@ export class JsonReader implements TextReader, Row {
       for (let at = this.#end; ;) {
         while (at < bytes.length && bytes[at] !== OPEN_OBJECT) at++
         at = items.scan(this.#views, at)
-        if (at === INCOMPLETE) break
+        if (at === INCOMPLETE_JSON) break
         if (hasNames(items, bytes, names)) continue
         names = namesOf(items, bytes)
         if (test(`[${names.join()}]`)) return 'found'
@@ -202,7 +202,7 @@ export class JsonReader implements TextReader, Row {
     return this.#cells === this.#loop ? this.#loop.timeOf(column) : undefined
   }
 
-  placeText(column: number, to: InputTable, field: Field): void {
+  placeText(column: number, to: InputTable, field: InputField): void {
     this.#cells.placeText(column, to, field)
   }
 
@@ -211,7 +211,7 @@ export class JsonReader implements TextReader, Row {
   }
 
   jsonOf(column: number): Uint8Array {
-    return normalJson(asBuffer(this.#cells.bytesOf(column)))
+    return normalizeInputJson(asBuffer(this.#cells.bytesOf(column)))
   }
 
   json(): Uint8Array {
@@ -220,7 +220,7 @@ export class JsonReader implements TextReader, Row {
     const json = hasNonFinite ? quoteNonFinite(written) : written
     // With a schema the JSON is not normalized, because the schema must refuse a repeated name, of
     // which the normal form keeps only the last.
-    return this.#hasValueSchema ? json : normalJson(json)
+    return this.#hasValueSchema ? json : normalizeInputJson(json)
   }
 }
 

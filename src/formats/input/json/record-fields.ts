@@ -1,12 +1,12 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { Headers } from '../../../records/input-table.ts'
 import type { Encoding } from '../../../sources/read/record-json.ts'
-import { decodeBytes, decodeText } from '../../encoding.ts'
-import { NO_HEADERS, quoted } from '../record.ts'
+import { decodeBytes, decodeEncodedText } from '../../encoding.ts'
+import { NO_HEADERS, quotedExcerpt } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { INCOMPLETE, JsonItems, jsonKindOf, NotJsonError } from './items.ts'
+import { INCOMPLETE_JSON, JsonItems, jsonKindOf, NotJsonError } from './items.ts'
 
 /**
  * Parses the parts of a record that an input writes as JSON inside one cell: the headers, and bytes
@@ -41,7 +41,7 @@ export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undef
   if (!/^"\s*\}$/.test(bytes.toString('latin1', end, end + WRAPPER_BYTES))) return undefined
   const text = bytes.subarray(start, end)
   return text.includes('\\')
-    ? decodeText(text.toString('latin1').replaceAll('\\/', '/'), 'base64', what)
+    ? decodeEncodedText(text.toString('latin1').replaceAll('\\/', '/'), 'base64', what)
     : decodeBytes(text, 'base64', what)
 }
 
@@ -78,7 +78,7 @@ function scanWhole(bytes: Buffer): boolean {
   const start = afterBlanks(bytes, 0, bytes.length)
   const fail = (cause?: unknown): InvalidArgumentError =>
     new InvalidArgumentError(
-      `headers ${quoted(bytes.toString('utf8', 0, 100))} is not a list or an object of JSON`,
+      `headers ${quotedExcerpt(bytes.toString('utf8', 0, 100))} is not a list or an object of JSON`,
       { cause, hint: HEADERS_HINT },
     )
   if (bytes[start] !== OPEN_LIST && bytes[start] !== OPEN_OBJECT) throw fail()
@@ -88,7 +88,7 @@ function scanWhole(bytes: Buffer): boolean {
   } catch (error) {
     throw error instanceof NotJsonError ? fail(error) : error
   }
-  if (end === INCOMPLETE || afterBlanks(bytes, end, bytes.length) < bytes.length) throw fail()
+  if (end === INCOMPLETE_JSON || afterBlanks(bytes, end, bytes.length) < bytes.length) throw fail()
   return bytes[start] === OPEN_OBJECT
 }
 

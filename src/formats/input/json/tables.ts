@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { atLine, inInput } from '../record.ts'
+import { atLine, withInputName } from '../record.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { TimeColumn } from '../time-column.ts'
 import { withValueColumn } from '../value-column.ts'
@@ -21,7 +21,7 @@ const MAX_NOTED_COLUMNS = 20
  * The result of searching the later objects for a field. It is `unknown` if the search gave up
  * before the end of the input.
  */
-export type Ahead = 'found' | 'absent' | 'unknown'
+export type LookAheadResult = 'found' | 'absent' | 'unknown'
 
 /** The object at which the JSON reader stands. */
 export interface CurrentObject {
@@ -32,7 +32,7 @@ export interface CurrentObject {
    * Tests the member names of the later objects, given as a JSON list. Returns undefined if more
    * input is needed.
    */
-  readonly search: (test: (names: string) => boolean) => Ahead | undefined
+  readonly search: (test: (names: string) => boolean) => LookAheadResult | undefined
 }
 
 /**
@@ -86,13 +86,13 @@ export class JsonTables {
         continue
       const has = ({ layout }: Table): boolean => layout[field] !== -1
       if (has(table)) this.#named.markFound(field)
-      if (this.#named.isExpected(field)) continue
+      if (this.#named.isTracked(field)) continue
       // If there are several files, a later one may have the field, so searching this one proves
       // nothing.
       const ahead =
         file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
       if (ahead === undefined) return false
-      const error = inInput(atLine(table.absentError(field), object.line), { file })
+      const error = withInputName(atLine(table.absentError(field), object.line), { file })
       if (ahead === 'absent' || (ahead === 'unknown' && namedFields === undefined)) throw error
       this.#named.expect(field, error)
     }

@@ -44,7 +44,7 @@ export class ColumnCursor {
   /** The number of entries in the current page whose levels have not been read. */
   #left = 0
   /** The number of next entries that all have `#definitionLevel` and `#repetitionLevel`. */
-  #alike = 0
+  #runLength = 0
   #definitionLevel = 0
   #repetitionLevel = 0
 
@@ -83,7 +83,7 @@ export class ColumnCursor {
    * present.
    */
   get definitionLevel(): number {
-    if (this.#alike === 0) this.#readLevels()
+    if (this.#runLength === 0) this.#readLevels()
     return this.#definitionLevel
   }
 
@@ -92,7 +92,7 @@ export class ColumnCursor {
    * the entry begins a row, and at the end.
    */
   get repetitionLevel(): number {
-    if (this.#alike === 0) {
+    if (this.#runLength === 0) {
       if (this.#left === 0 && this.#unread <= 0) return 0
       this.#readLevels()
     }
@@ -102,7 +102,7 @@ export class ColumnCursor {
   /** Consumes the next entry, and returns its value or null. */
   take(): unknown {
     const isNull = this.definitionLevel < this.#maxDefinitionLevel
-    this.#alike--
+    this.#runLength--
     if (isNull) return null
     const stored = this.#page.nextValue()
     if (stored === undefined) throw new Error('a page has fewer values than it says')
@@ -114,9 +114,9 @@ export class ColumnCursor {
     const { definitionLevels, repetitionLevels } = this.#page
     this.#definitionLevel = definitionLevels.next()
     this.#repetitionLevel = repetitionLevels.next()
-    this.#alike =
+    this.#runLength =
       repetitionLevels === NO_LEVELS ? 1 + definitionLevels.skipRepeats(this.#left - 1) : 1
-    this.#left -= this.#alike
+    this.#left -= this.#runLength
   }
 
   #nextPage(): void {

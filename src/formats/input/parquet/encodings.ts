@@ -2,8 +2,8 @@ import type { Encoding, SchemaElement } from 'hyparquet'
 import { deltaBinaryUnpack } from 'hyparquet/src/delta.js'
 import { readVarInt } from 'hyparquet/src/thrift.js'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
-import { Runs } from './runs.ts'
-import { type Reader, readerOf } from '../../parquet/thrift.ts'
+import { RleDecoder } from './runs.ts'
+import { type ThriftReader, readerOf } from '../../parquet/thrift.ts'
 
 /**
  * Decodes the values of a Parquet page lazily, one for each call. hyparquet would make an object of
@@ -26,18 +26,20 @@ export function valuesOf(
 ): NextValue {
   switch (page.encoding) {
     case 'PLAIN':
-      return element.type === 'BYTE_ARRAY' ? byteArrays(bytes) : each(fixedValues(bytes, element))
+      return element.type === 'BYTE_ARRAY'
+        ? byteArrays(bytes)
+        : inSequence(fixedValues(bytes, element))
     case 'PLAIN_DICTIONARY':
     case 'RLE_DICTIONARY': {
-      const indexes = new Runs(bytes.subarray(1), bytes[0] ?? 0)
+      const indexes = new RleDecoder(bytes.subarray(1), bytes[0] ?? 0)
       return () => dictionary?.(indexes.next())
     }
     case 'RLE': {
-      const bits = new Runs(bytes.subarray(LENGTH_BYTES), 1)
+      const bits = new RleDecoder(bytes.subarray(LENGTH_BYTES), 1)
       return () => bits.next() === 1
     }
     case 'BYTE_STREAM_SPLIT':
-      return each(fixedValues(joinedStreams(bytes, element), element))
+      return inSequence(fixedValues(joinedStreams(bytes, element), element))
     case 'DELTA_BINARY_PACKED': {
       // DuckDB writes the deltas of a UINTEGER with 33 bits, which hyparquet keeps only if it
       // decodes them as 64-bit integers.
@@ -47,12 +49,12 @@ export function valuesOf(
       const values = isWide
         ? Int32Array.from(numbers as BigInt64Array, (wide) => Number(BigInt.asIntN(32, wide)))
         : numbers
-      return each((index) => values[index])
+      return inSequence((index) => values[index])
     }
     case 'DELTA_LENGTH_BYTE_ARRAY':
-      return afterLengths(bytes, page.entryCount)
+      return deltaLengthByteArrays(bytes, page.entryCount)
     case 'DELTA_BYTE_ARRAY':
-      return afterPrefixes(bytes, page.entryCount)
+      return deltaByteArrays(bytes, page.entryCount)
     default:
       throw new Error(`a page has the encoding ${page.encoding}, which is not supported`)
   }
@@ -72,7 +74,7 @@ export function dictionaryOf(bytes: Uint8Array, count: number, element: SchemaEl
       : undefined
 }
 
-function each(valueAt: ValueAt): NextValue {
+function inSequence(valueAt: ValueAt): NextValue {
   let index = 0
   return () => valueAt(index++)
 }
@@ -134,7 +136,7 @@ function joinedStreams(
 }
 
 function readDeltas<T extends Int32Array | BigInt64Array>(
-  reader: Reader,
+  reader: ThriftReader,
   maxCount: number,
   List: new (count: number) => T,
 ): T {
@@ -151,7 +153,7 @@ function readDeltas<T extends Int32Array | BigInt64Array>(
 }
 
 /** Decodes DELTA_LENGTH_BYTE_ARRAY, in which the page has all lengths, and then all values. */
-function afterLengths(bytes: Uint8Array, maxCount: number): () => Uint8Array | undefined {
+function deltaLengthByteArrays(bytes: Uint8Array, maxCount: number): () => Uint8Array | undefined {
   const views = new Views(asBuffer(bytes))
   const reader = readerOf(bytes)
   const lengths = readDeltas(reader, maxCount, Int32Array)
@@ -163,12 +165,12 @@ function afterLengths(bytes: Uint8Array, maxCount: number): () => Uint8Array | u
  * Decodes DELTA_BYTE_ARRAY, in which the page says how many bytes each value shares with the one
  * before it, and then has the rest of each.
  */
-function afterPrefixes(bytes: Uint8Array, maxCount: number): NextValue {
+function deltaByteArrays(bytes: Uint8Array, maxCount: number): NextValue {
   const reader = readerOf(bytes)
   const shared = readDeltas(reader, maxCount, Int32Array)
-  const nextRest = afterLengths(bytes.subarray(reader.offset), maxCount)
+  const nextRest = deltaLengthByteArrays(bytes.subarray(reader.offset), maxCount)
   let last: Uint8Array = new Uint8Array(0)
-  return each((index) => {
+  return inSequence((index) => {
     const [length = Infinity, rest] = [shared[index], nextRest()]
     if (rest === undefined || length > last.length) return undefined
     return (last = length === 0 ? rest : Buffer.concat([last.subarray(0, length), rest]))

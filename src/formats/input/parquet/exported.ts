@@ -7,10 +7,10 @@ import type { FileMetaData, SchemaTree } from 'hyparquet'
 import { readDescription } from '../../export/description.ts'
 import { keepsBytes } from '../decoded-parts.ts'
 import type { TableOptions } from '../table.ts'
-import { isText } from './values.ts'
+import { isTextColumn } from './values.ts'
 
 /** The facts that an export's description adds to the file's schema. */
-export interface Exported {
+export interface ExportedColumns {
   /**
    * The columns of decoded keys or values. Whatever type such a column has, its JSON is the key or
    * value.
@@ -32,8 +32,8 @@ export function applyDescription(
   metadata: FileMetaData,
   schema: SchemaTree,
   { onNote }: TableOptions,
-): Exported {
-  const exported: Exported = {
+): ExportedColumns {
+  const exported: ExportedColumns = {
     decoded: new Set(),
     quoted: new Set(),
     absent: new Set(),
@@ -56,12 +56,13 @@ export function applyDescription(
     if (as !== 'decoded') continue
     for (const path of jsonColumns) {
       const element = findNode(schema, path)?.element
-      if (element !== undefined && isText(element))
+      if (element !== undefined && isTextColumn(element))
         Object.assign(element, { converted_type: 'JSON', logical_type: undefined })
     }
     for (const path of absentFields) exported.absent.add(findNode(schema, path))
     exported.decoded.add(column)
-    if (/^json(?:.?schema)?$/.test(decoder) && isText(column.element)) exported.quoted.add(column)
+    if (/^json(?:.?schema)?$/.test(decoder) && isTextColumn(column.element))
+      exported.quoted.add(column)
   }
   return exported
 }

@@ -2,13 +2,13 @@ import type { SchemaTree } from 'hyparquet'
 import { isMapLike } from 'hyparquet/src/schema.js'
 import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
-import type { Exported } from './exported.ts'
+import type { ExportedColumns } from './exported.ts'
 import { findListElement } from './lists.ts'
-import { Entries, isVariant, Items, type ValueOptions } from './values.ts'
+import { MapEntries, isVariant, LazyItems, type ValueOptions } from './values.ts'
 import { variantReaderOf } from './variant.ts'
 
 /** The reader of one field of a Parquet schema, which may be a list, a map or a struct. */
-export interface Field {
+export interface FieldReader {
   /**
    * Consumes and returns the field's value in the next row, or in the next item of the list that
    * contains it.
@@ -19,7 +19,7 @@ export interface Field {
 }
 
 /** The context that all fields below one top-level column share. */
-interface FieldContext extends Pick<Exported, 'absent'> {
+interface FieldContext extends Pick<ExportedColumns, 'absent'> {
   readonly cursorOf: (path: SchemaTree[]) => ColumnCursor
   readonly options: ValueOptions
 }
@@ -33,11 +33,11 @@ interface FieldContext extends Pick<Exported, 'absent'> {
  *
  * @param path The nodes from the root of the schema to the field's parent.
  */
-export function fieldOf(
+export function fieldReaderOf(
   node: SchemaTree,
   path: readonly SchemaTree[],
   context: FieldContext,
-): Field {
+): FieldReader {
   const { cursorOf } = context
   const own = [...path, node]
   const repetition = node.element.repetition_type
@@ -45,7 +45,7 @@ export function fieldOf(
     const cursor = cursorOf(own)
     return { take: () => cursor.take(), cursors: [cursor] }
   }
-  const children = node.children.map((child) => fieldOf(child, own, context))
+  const children = node.children.map((child) => fieldReaderOf(child, own, context))
   const cursors =
     children.length === 0 ? [cursorOf(own)] : children.flatMap((child) => child.cursors)
   const [first] = cursors
@@ -53,7 +53,7 @@ export function fieldOf(
   const kinds = own.slice(1).map(({ element }) => element.repetition_type)
   const definitionLevel = kinds.filter((kind) => kind !== 'REQUIRED').length
   const repetitionLevel = kinds.filter((kind) => kind === 'REPEATED').length
-  const items = new Items((use) => {
+  const items = new LazyItems((use) => {
     let index = 0
     do use(content(), index++)
     while (first?.repetitionLevel === repetitionLevel)
@@ -81,12 +81,12 @@ export function fieldOf(
 function contentOf(
   node: SchemaTree,
   parent: SchemaTree | undefined,
-  children: readonly Field[],
+  children: readonly FieldReader[],
   { absent, options }: FieldContext,
 ): (() => unknown) | undefined {
   const [first, second] = children
   if (first === undefined) return undefined
-  if (isMapLike(node)) return () => new Entries(first.take() as Entries['entries'])
+  if (isMapLike(node)) return () => new MapEntries(first.take() as MapEntries['entries'])
   if (parent !== undefined && isMapLike(parent)) return () => [first.take(), second?.take()]
   const isAroundElement = parent !== undefined && findListElement(parent) === node.children[0]
   if (isAroundElement || (node.element.converted_type === 'LIST' && second === undefined))

@@ -4,7 +4,7 @@ import { getMaxDefinitionLevel, getMaxRepetitionLevel } from 'hyparquet/src/sche
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { CODECS } from '../../parquet/codecs.ts'
 import { dictionaryOf, type NextValue, type ValueAt, valuesOf } from './encodings.ts'
-import { Runs } from './runs.ts'
+import { RleDecoder } from './runs.ts'
 import type { ColumnDecoder } from './values.ts'
 
 /** A Parquet page as it is stored in the file, still compressed. */
@@ -19,14 +19,14 @@ export interface StoredPage {
  */
 export interface Page {
   readonly entryCount: number
-  readonly repetitionLevels: Runs
-  readonly definitionLevels: Runs
+  readonly repetitionLevels: RleDecoder
+  readonly definitionLevels: RleDecoder
   /** Returns the next value that is not null, in its physical type. */
   readonly nextValue: NextValue
 }
 
 /** The levels of a column whose maximum level is 0, and which therefore stores none. */
-export const NO_LEVELS = new Runs(new Uint8Array(0), 0)
+export const NO_LEVELS = new RleDecoder(new Uint8Array(0), 0)
 
 export function readDictionary({ header, bytes }: StoredPage, decoder: ColumnDecoder): ValueAt {
   const plain = decompressPage(bytes, header.uncompressed_page_size, decoder.codec, CODECS)
@@ -53,10 +53,10 @@ export function readPage(
   const size = header.uncompressed_page_size
   const page = first === undefined ? bytes : decompressPage(bytes, size, codec, CODECS)
   let end = 0
-  const levels = (max: number, length = max === 0 ? 0 : undefined): Runs => {
+  const levels = (max: number, length = max === 0 ? 0 : undefined): RleDecoder => {
     const start = length === undefined ? end + 4 : end
     end = start + (length ?? asBuffer(page).readUInt32LE(end))
-    return max === 0 ? NO_LEVELS : new Runs(page.subarray(start, end), 32 - Math.clz32(max))
+    return max === 0 ? NO_LEVELS : new RleDecoder(page.subarray(start, end), 32 - Math.clz32(max))
   }
   const repetitionLevels = levels(
     getMaxRepetitionLevel(schemaPath),

@@ -5,7 +5,7 @@ import { isMachineFailure } from '../../../base/machine-failure.ts'
 import { messageOf } from '../../../base/platform/system-errors.ts'
 import { type InputTable, VALUE } from '../../../records/input-table.ts'
 import { JsonValue } from '../../decode/json-text.ts'
-import { MAX_COLUMNS } from '../limits.ts'
+import { MAX_INPUT_COLUMNS } from '../limits.ts'
 import { distinctNames } from '../names.ts'
 import { atLine, InvalidLineError, type RecordGroup, type RecordGroups } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
@@ -14,15 +14,15 @@ import { Table, type TableOptions } from '../table.ts'
 import { TableFiller } from '../table-filler.ts'
 import { withValueColumn } from '../value-column.ts'
 import { ColumnCursor } from './column.ts'
-import { applyDescription, type Exported } from './exported.ts'
-import { type Field, fieldOf } from './fields.ts'
+import { applyDescription, type ExportedColumns } from './exported.ts'
+import { type FieldReader, fieldReaderOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from '../../parquet/footer.ts'
 import { findRangeIndex, type RangeIndex } from './pandas.ts'
 import type { ParquetSource } from '../../parquet/file.ts'
 import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
 import {
-  isText,
+  isTextColumn,
   isTimestamp,
   isVariant,
   type ValueOptions,
@@ -77,7 +77,7 @@ export async function* parquetRecords(
       }
     }
   } catch (error) {
-    throw unreadable(path, error)
+    throw unreadableError(path, error)
   } finally {
     source.close()
   }
@@ -93,7 +93,7 @@ function refuseOtherFile(path: string, size: number, read: ReadBytes): void {
 }
 
 /** Wraps an error of hyparquet or of our decoders as an InvalidInputError about the file. */
-function unreadable(path: string, error: unknown): unknown {
+function unreadableError(path: string, error: unknown): unknown {
   if (error instanceof InvalidInputError || error instanceof InvalidLineError) return error
   const isDamage =
     (error instanceof RangeError || error instanceof TypeError) && !isMachineFailure(error)
@@ -119,7 +119,7 @@ class ParquetRows implements Row {
   readonly #path: string
   readonly #schema: SchemaTree
   readonly #options: TableOptions & ValueOptions
-  readonly #exported: Exported
+  readonly #exported: ExportedColumns
   /**
    * The range index that pandas describes in the footer, which becomes a column after those of the
    * file.
@@ -133,14 +133,14 @@ class ParquetRows implements Row {
   readonly #isTime: readonly boolean[]
   readonly #buffer = new RowBuffer()
   readonly #values: unknown[] = []
-  #fields: readonly Field['take'][] = []
+  #fields: readonly FieldReader['take'][] = []
 
   constructor(path: string, metadata: FileMetaData, options: TableOptions & ValueOptions) {
     this.#path = path
     this.#schema = parquetSchema(metadata)
     if (this.#schema.children.length === 0) throw new Error('it has rows, but no columns')
-    if (this.#schema.children.length > MAX_COLUMNS)
-      throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
+    if (this.#schema.children.length > MAX_INPUT_COLUMNS)
+      throw new Error(`it has more than ${MAX_INPUT_COLUMNS} columns, which is the limit`)
     markSparkVariants(metadata, this.#schema)
     this.#options = options
     this.#exported = applyDescription(metadata, this.#schema, options)
@@ -156,7 +156,7 @@ class ParquetRows implements Row {
     this.#index = index !== undefined && !names.includes(index.name) ? index : undefined
     if (this.#index !== undefined) names.push(this.#index.name)
     this.#members = jsonMembersOf(names)
-    this.#isText = elements.map(isText)
+    this.#isText = elements.map(isTextColumn)
     this.#isTime = elements.map(isTimestamp)
     try {
       // Only a column of another type than BYTE_ARRAY is known to hold no whole values. Text may be
@@ -186,7 +186,7 @@ class ParquetRows implements Row {
     this.left = group.rowCount
     this.#fields = this.#schema.children.map((node) => {
       const options = this.#valueOptionsOf(node)
-      const { take } = fieldOf(node, [this.#schema], {
+      const { take } = fieldReaderOf(node, [this.#schema], {
         cursorOf: (path) => cursorOf(path, options),
         absent: this.#exported.absent,
         options,
@@ -235,7 +235,7 @@ class ParquetRows implements Row {
         this.#values[fields.length] = index.start + index.step * BigInt(this.#count - 1)
       this.#table.add(this, this.#count, to)
     } catch (error) {
-      throw unreadable(this.#path, atLine(error, this.#count))
+      throw unreadableError(this.#path, atLine(error, this.#count))
     }
   }
 

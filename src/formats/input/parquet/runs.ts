@@ -1,5 +1,5 @@
 import { readVarInt } from 'hyparquet/src/thrift.js'
-import { type Reader, readerOf } from '../../parquet/thrift.ts'
+import { type ThriftReader, readerOf } from '../../parquet/thrift.ts'
 
 /**
  * Decodes Parquet's hybrid of run-length encoding and bit packing, which holds levels and
@@ -11,9 +11,9 @@ import { type Reader, readerOf } from '../../parquet/thrift.ts'
  *
  * Parquet: parquet-format, Encodings.md
  */
-export class Runs {
+export class RleDecoder {
   readonly #bytes: Uint8Array
-  readonly #reader: Reader
+  readonly #reader: ThriftReader
   readonly #width: number
   #left = 0
   /** The number that the current run repeats, or -1 in a bit-packed run. */

@@ -14,7 +14,7 @@ export class PipedParquet {
    * Whether an earlier read has found the input to be Parquet. A later read may be unable to see
    * the input's beginning, and so to detect its format.
    */
-  get isHeld(): boolean {
+  get isSpooled(): boolean {
     return this.#file !== undefined
   }
 

@@ -23,7 +23,7 @@ const QUOTE = 0x22
 const JULIAN_1970 = 2_440_588n
 
 /** A decimal as exact text. */
-export class Decimal {
+export class ParquetDecimal {
   readonly text: string
 
   constructor(unscaled: bigint | number, scale: number) {
@@ -37,19 +37,19 @@ export class Decimal {
  * A lazy list, whose items are read from its columns while it is written, because there may be
  * millions. `forEach` must be called exactly once.
  */
-export class Items<T = unknown> {
+export class LazyItems<T = unknown> {
   readonly forEach: (use: (item: T, index: number) => void) => void
 
-  constructor(forEach: Items<T>['forEach']) {
+  constructor(forEach: LazyItems<T>['forEach']) {
     this.forEach = forEach
   }
 }
 
 /** The entries of a Parquet map, which may have the same key twice. */
-export class Entries {
-  readonly entries: Items<readonly [key: unknown, value: unknown]>
+export class MapEntries {
+  readonly entries: LazyItems<readonly [key: unknown, value: unknown]>
 
-  constructor(entries: Entries['entries']) {
+  constructor(entries: MapEntries['entries']) {
     this.entries = entries
   }
 }
@@ -75,7 +75,7 @@ const DOUBLE_DIGITS = 15
  * returned as it is.
  */
 export function inVariant(value: unknown): unknown {
-  if (!(value instanceof Decimal)) return value
+  if (!(value instanceof ParquetDecimal)) return value
   const text = value.text.includes('.') ? value.text.replace(/\.?0*$/, '') : value.text
   const digits = text.replaceAll(/[-.]/g, '').replace(/^0+/, '').length
   return digits <= DOUBLE_DIGITS ? Number(text) : new WrittenJson(Buffer.from(text))
@@ -126,7 +126,7 @@ export function conversionOf(
 ): Conversion | undefined {
   const { element, schemaPath } = decoder
   const isInVariant = schemaPath.some(isVariant)
-  if (isInVariant && isText(element)) return variantText as Conversion
+  if (isInVariant && isTextColumn(element)) return variantText as Conversion
   const own = ownConversionOf(element, options) as Conversion | undefined
   if (own !== undefined) return isInVariant ? (stored): unknown => inVariant(own(stored)) : own
   const types = [element.converted_type, element.logical_type?.type]
@@ -136,7 +136,7 @@ export function conversionOf(
 
 const LIBRARY_TYPES = ['UUID', 'FLOAT16', 'GEOMETRY', 'GEOGRAPHY']
 
-export function isText({
+export function isTextColumn({
   converted_type: converted,
   logical_type: logical,
 }: SchemaElement): boolean {
@@ -163,7 +163,7 @@ function ownConversionOf(
   if (is('DECIMAL')) {
     const scale = logical?.type === 'DECIMAL' ? logical.scale : (element.scale ?? 0)
     return (stored: Uint8Array | bigint | number) =>
-      new Decimal(stored instanceof Uint8Array ? integerOf(stored) : stored, scale)
+      new ParquetDecimal(stored instanceof Uint8Array ? integerOf(stored) : stored, scale)
   }
   if (unit === 'MICROS' || unit === 'NANOS' || (unit === 'MILLIS' && options.hasSchema === true)) {
     const isUtc = logical?.type !== 'TIMESTAMP' || logical.isAdjustedToUTC
@@ -216,7 +216,7 @@ export function writeJson(target: RowBuffer, value: unknown): void {
     else target.ascii(jsonTextOf(value))
   } else if (value instanceof Uint8Array) writeBytes(target, value)
   else if (value instanceof WrittenJson) target.bytes(value.bytes)
-  else if (value instanceof Decimal) target.ascii(value.text)
+  else if (value instanceof ParquetDecimal) target.ascii(value.text)
   else if (value instanceof FineTime) {
     target.byte(QUOTE)
     value.write(target)
@@ -225,14 +225,14 @@ export function writeJson(target: RowBuffer, value: unknown): void {
     const json = isUtf8(value.bytes) ? compactJson(value.bytes) : undefined
     if (json === undefined) writeBytes(target, value.bytes)
     else target.bytes(json)
-  } else if (value instanceof Items || Array.isArray(value)) {
+  } else if (value instanceof LazyItems || Array.isArray(value)) {
     target.ascii('[')
     value.forEach((item: unknown, index: number) => {
       if (index > 0) target.ascii(',')
       writeJson(target, item)
     })
     target.ascii(']')
-  } else writeObject(target, value instanceof Entries ? value.entries : Object.entries(value))
+  } else writeObject(target, value instanceof MapEntries ? value.entries : Object.entries(value))
 }
 
 /**
@@ -258,7 +258,7 @@ function writeBytes(target: RowBuffer, bytes: Uint8Array): void {
   target.bytes(Buffer.from(jsonTextOf(bytes)))
 }
 
-function writeObject(target: RowBuffer, entries: Entries['entries']): void {
+function writeObject(target: RowBuffer, entries: MapEntries['entries']): void {
   target.ascii('{')
   entries.forEach(([key, value], index) => {
     if (index > 0) target.ascii(',')

@@ -23,7 +23,7 @@ import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
 import { dateText } from '../../../base/text/iso-time.ts'
 import { FineTime, timeOfDayText } from './times.ts'
 import {
-  Decimal,
+  ParquetDecimal,
   hasTimesOfDayAsText,
   inVariant,
   type ValueOptions,
@@ -133,12 +133,12 @@ function primitiveAt(bytes: Buffer, at: number, type: number, options: ValueOpti
     case 7:
       return bytes.readDoubleLE(at)
     case 8:
-      return inVariant(new Decimal(bytes.readInt32LE(at + 1), bytes.readUInt8(at)))
+      return inVariant(new ParquetDecimal(bytes.readInt32LE(at + 1), bytes.readUInt8(at)))
     case 9:
-      return inVariant(new Decimal(bytes.readBigInt64LE(at + 1), bytes.readUInt8(at)))
+      return inVariant(new ParquetDecimal(bytes.readBigInt64LE(at + 1), bytes.readUInt8(at)))
     case 10: {
       const unscaled = (bytes.readBigInt64LE(at + 9) << 64n) | bytes.readBigUInt64LE(at + 1)
-      return inVariant(new Decimal(unscaled, bytes.readUInt8(at)))
+      return inVariant(new ParquetDecimal(unscaled, bytes.readUInt8(at)))
     }
     case 11:
       return dateText(bytes.readInt32LE(at))

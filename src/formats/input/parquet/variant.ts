@@ -10,7 +10,7 @@ import type { SchemaTree } from 'hyparquet'
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { findListElement, isRepeated } from './lists.ts'
-import { isText, type ValueOptions } from './values.ts'
+import { isTextColumn, type ValueOptions } from './values.ts'
 import { VariantDecoder, VariantObject } from './variant-encoding.ts'
 
 /** One such group, read as a plain struct. A member that the schema lacks is absent. */
@@ -24,7 +24,7 @@ interface Group {
  * Converts a stored part of a VARIANT to its value. Returns undefined for a field that is missing
  * from its object.
  */
-type Reading<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
+type PartConverter<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
 
 /**
  * Returns a function that converts the stored struct of a VARIANT to its value. Both throw for a
@@ -36,7 +36,7 @@ export function variantReaderOf(
 ): (struct: unknown) => unknown {
   const metadata = findVariantMetadata(node)
   if (metadata === undefined) throw unsupported(node, 'has no binary metadata')
-  const read = groupReading({
+  const read = groupConverter({
     ...node,
     children: node.children.filter((each) => each !== metadata),
   })
@@ -58,7 +58,7 @@ export function findVariantMetadata({ children }: SchemaTree): SchemaTree | unde
   return children.find((child) => child.element.name === 'metadata' && isBinary(child))
 }
 
-function groupReading(node: SchemaTree): Reading<Group | null> {
+function groupConverter(node: SchemaTree): PartConverter<Group | null> {
   // The format reserves names that begin with an underscore for the writers' own use, so they are
   // ignored.
   const children = node.children.filter(({ element }) => !element.name.startsWith('_'))
@@ -67,7 +67,7 @@ function groupReading(node: SchemaTree): Reading<Group | null> {
   const other = children.find((child) => child !== value && child !== typed)
   if (other !== undefined) throw unsupported(other, 'is neither a binary value nor a typed_value')
   if (children.length === 0) throw unsupported(node, 'has neither value nor typed_value')
-  const readTyped = typed && typedReading(typed)
+  const readTyped = typed && typedConverter(typed)
   return (group, decoder) => {
     const { value: bytes = null, typed_value: stored = null } = group ?? {}
     const encoded = bytes === null ? undefined : decoder.decode(asBuffer(bytes))
@@ -82,21 +82,21 @@ function groupReading(node: SchemaTree): Reading<Group | null> {
   }
 }
 
-function typedReading(node: SchemaTree): Reading<never> {
+function typedConverter(node: SchemaTree): PartConverter<never> {
   if (isRepeated(node)) throw unsupported(node, 'is repeated')
   if (node.children.length === 0) return (stored) => stored
-  if (node.element.converted_type !== 'LIST') return objectReading(node)
+  if (node.element.converted_type !== 'LIST') return objectConverter(node)
   const element = findListElement(node)
   if (element === undefined) throw unsupported(node, 'is not a list')
-  const read = groupReading(element)
+  const read = groupConverter(element)
   return (items: (Group | null)[], decoder) => items.map((item) => read(item, decoder) ?? null)
 }
 
-function objectReading(node: SchemaTree): Reading<Record<string, Group | null>> {
-  const fields = new Map<string, Reading<Group | null>>()
+function objectConverter(node: SchemaTree): PartConverter<Record<string, Group | null>> {
+  const fields = new Map<string, PartConverter<Group | null>>()
   for (const child of node.children) {
     if (isRepeated(child) || fields.has(child.element.name)) throw unsupported(child, 'is repeated')
-    fields.set(child.element.name, groupReading(child))
+    fields.set(child.element.name, groupConverter(child))
   }
   return (struct, decoder) => {
     const object = new VariantObject()
@@ -109,7 +109,7 @@ function objectReading(node: SchemaTree): Reading<Record<string, Group | null>> 
 }
 
 function isBinary(node: SchemaTree): boolean {
-  return node.element.type === 'BYTE_ARRAY' && !isText(node.element) && !isRepeated(node)
+  return node.element.type === 'BYTE_ARRAY' && !isTextColumn(node.element) && !isRepeated(node)
 }
 
 function unsupported({ path }: SchemaTree, reason: string): Error {

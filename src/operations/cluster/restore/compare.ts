@@ -1,10 +1,10 @@
 import { RecordBatch } from '../../../records/record-batch.ts'
 import type { LogRecord } from '../../../records/record.ts'
 import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
-import type { RecordSource } from '../../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../../sources/read/record-source.ts'
 import type { SourceBatch } from '../../copy/source-batch.ts'
 
-export interface Comparison {
+export interface RecordComparison {
   /** The number of the cluster's records that equal those of the source. */
   readonly equal: number
   /** The cluster's offset of the first record that differs; undefined if none does. */
@@ -22,10 +22,10 @@ export interface Comparison {
  * `endOffset`
  */
 export async function compareRecords(
-  target: RecordSource,
+  target: PartitionSource,
   expected: AsyncGenerator<SourceBatch, void>,
   { startOffset, endOffset }: { readonly startOffset: bigint; readonly endOffset: bigint },
-): Promise<Comparison> {
+): Promise<RecordComparison> {
   const pass = await target.open({ startAt: startOffset, endOffset, control: true })
   const source = new ExpectedRecords(expected, startOffset)
   let equal = 0

@@ -7,14 +7,14 @@
 import {
   hasPolicy,
   isSameConfig,
-  POLICY,
-  RETENTION,
+  CLEANUP_POLICY,
+  RETENTION_CONFIGS,
 } from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
-import { type AcceptedConfigs, without, withValuesOf } from '../accepted-configs.ts'
+import { type AcceptedConfigs, withoutConfigs, withValuesOf } from '../accepted-configs.ts'
 import { SIZE_LIMITS } from '../batch-size.ts'
 import type { ReplacedConfig } from './journal.ts'
-import { leftConfigs } from './left-configs.ts'
+import { leftoverConfigs } from './left-configs.ts'
 import type { RestoredTopic } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { TargetTopic } from './target-topic.ts'
@@ -66,51 +66,57 @@ export interface ConfigPlan {
  * BrokerRefusedError if the cluster refuses the topic, the given configs, or one without which the
  * records cannot arrive.
  */
-export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
+export async function planRestoreConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   const { source, target, needs, hasRecordsToSend } = facts
   const given = await configsToSet(facts)
   const { own } = target.configs
-  const left = leftConfigs(target, needs)
-  const leftNames = [...left.replaced.keys()]
+  const leftover = leftoverConfigs(target, needs)
+  const leftoverNames = [...leftover.replaced.keys()]
   const isUnknown = (name: string): boolean =>
-    left.replaced.has(name) && left.replaced.get(name)?.was === undefined
+    leftover.replaced.has(name) && leftover.replaced.get(name)?.was === undefined
   // Once a restore has finished, the configs belong to the operator, and those of the source are
   // not applied again.
-  const isFinished = target.existed && !hasRecordsToSend && !left.isUnfinished
-  const held = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftNames)
+  const isFinished = target.existed && !hasRecordsToSend && !leftover.isUnfinished
+  const keptConfigs = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftoverNames)
   const notes: TopicNote[] = []
   const { configs: base, refused } = isFinished
-    ? { configs: held, refused: new Map() }
-    : await withSourceConfigs(held, facts, notes)
-  const earlier = [...left.replaced].flatMap(([name, { was }]) => {
-    const value = left.guessed.includes(name) ? source.configs[name] : was
+    ? { configs: keptConfigs, refused: new Map() }
+    : await withSourceConfigs(keptConfigs, facts, notes)
+  const earlier = [...leftover.replaced].flatMap(([name, { was }]) => {
+    const value = leftover.guessed.includes(name) ? source.configs[name] : was
     return typeof value === 'string' ? [[name, value] as const] : []
   })
-  const wanted = { ...without(base, leftNames), ...Object.fromEntries(earlier), ...given }
+  const wanted = {
+    ...withoutConfigs(base, leftoverNames),
+    ...Object.fromEntries(earlier),
+    ...given,
+  }
   if (hasRecordsToSend && !facts.hasBegun)
     refuseKeyless({ ...target.configs.effective, ...wanted }, facts)
   const deletes = hasPolicy({ ...target.configs.effective, ...wanted }, 'delete')
-  const staysOff = deletes ? RETENTION.filter((name) => given[name] === undefined) : []
+  const staysOff = deletes ? RETENTION_CONFIGS.filter((name) => given[name] === undefined) : []
 
   const suspended = hasRecordsToSend ? await withSuspended(base, staysOff, facts) : undefined
   const during = suspended?.configs ?? base
   const after = isFinished ? base : withValuesOf(wanted, during, staysOff)
   await target.validate(during)
-  if (!left.isUnfinished && Object.keys(given).length > 0) await target.validate(after)
+  if (!leftover.isUnfinished && Object.keys(given).length > 0) await target.validate(after)
 
   // If the source's limit is unknown or was refused, the previous value counts as unknown. The
   // brokers' default may be far shorter, and must not be advised in its place.
   const lacksLimit = (name: string): boolean =>
-    refused.has(name) || refused.has(POLICY) || (!target.existed && source.configState === 'unread')
+    refused.has(name) ||
+    refused.has(CLEANUP_POLICY) ||
+    (!target.existed && source.configState === 'unread')
   const replaced = Object.entries(during)
     .filter(([name, value]) => value !== wanted[name])
     .map(([name, value]) => {
-      const isOpen = isUnknown(name) || (staysOff.includes(name) && lacksLimit(name))
-      return [name, { value, was: wanted[name] ?? (isOpen ? undefined : null) }] as const
+      const isPreviousUnknown = isUnknown(name) || (staysOff.includes(name) && lacksLimit(name))
+      return [name, { value, was: wanted[name] ?? (isPreviousUnknown ? undefined : null) }] as const
     })
 
-  const lost = left.guessed.filter((name) => given[name] === undefined)
-  if (lost.length > 0 && (left.isUnfinished || (facts.hasBegun && hasRecordsToSend))) {
+  const lost = leftover.guessed.filter((name) => given[name] === undefined)
+  if (lost.length > 0 && (leftover.isUnfinished || (facts.hasBegun && hasRecordsToSend))) {
     notes.push({
       text: (topics) =>
         `an earlier restore has set ${lost.join(', ')} for ${topics}, and its journal is not here. The source's values count; if the topic had its own before, set them again`,
@@ -124,7 +130,7 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
         (name) => suspended.refused.get(name)?.message,
       ),
     )
-    if (deletes && RETENTION.some((name) => during[name] === '-1' && after[name] !== '-1'))
+    if (deletes && RETENTION_CONFIGS.some((name) => during[name] === '-1' && after[name] !== '-1'))
       notes.push({
         text: (topics) =>
           `--config turns retention on for ${topics}, which may delete the restored records at once`,
@@ -141,11 +147,11 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
 async function configsToSet({ target, given }: ConfigFacts): Promise<ConfigProperties> {
   const { own, effective } = target.configs
   const repeated = Object.entries(given).filter(
-    ([name, limit]) => RETENTION.includes(name) && isSameConfig(limit, effective[name]),
+    ([name, limit]) => RETENTION_CONFIGS.includes(name) && isSameConfig(limit, effective[name]),
   )
   if (repeated.length === 0) return given
   const { refused } = await target.accepted(own, { ...own, ...Object.fromEntries(repeated) })
-  return without(given, [...refused.keys()])
+  return withoutConfigs(given, [...refused.keys()])
 }
 
 /**
@@ -156,18 +162,18 @@ function refuseKeyless(
   values: ConfigProperties,
   { source, target, given, needs }: ConfigFacts,
 ): void {
-  if (!needs.hasNullKeys || !target.existed || given[POLICY] !== undefined) return
+  if (!needs.hasNullKeys || !target.existed || given[CLEANUP_POLICY] !== undefined) return
   if (!hasPolicy(values, 'compact') || hasPolicy(source.configs, 'compact')) return
-  throw target.unfit(
+  throw target.unfitError(
     `the source has records without a key, which compaction would remove from ${target.name}`,
-    `give --config ${POLICY}=delete, `,
+    `give --config ${CLEANUP_POLICY}=delete, `,
   )
 }
 
 /** The configs that turn retention on again, as far as they are known. */
 export function retentionAdvice({ after, replaced }: ConfigPlan): RestoredTopic['retention'] {
   return Object.fromEntries(
-    RETENTION.flatMap((name) => {
+    RETENTION_CONFIGS.flatMap((name) => {
       const { was } = replaced[name] ?? {}
       return after[name] === '-1' && was !== undefined ? [[name, was]] : []
     }),
@@ -198,10 +204,11 @@ export function riskNotes(
 ): TopicNote[] {
   const [name, effect] = obstacleIn(values, needs) ?? []
   if (name !== undefined)
-    throw target.cannotSuspend(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
+    throw target.cannotSuspendError(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
   for (const each of exceededRetention(values, needs)) {
     const limit = values[each] ?? ''
-    if (!isSameConfig(limit, given[each])) throw target.cannotKeep(each, limit, reasonFor(each))
+    if (!isSameConfig(limit, given[each]))
+      throw target.cannotKeepError(each, limit, reasonFor(each))
   }
   return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
@@ -210,7 +217,7 @@ export function riskNotes(
  * Adds the configs of the source that this cluster accepts, and pushes a note for each other one.
  */
 async function withSourceConfigs(
-  held: ConfigProperties,
+  keptConfigs: ConfigProperties,
   { source, target }: ConfigFacts,
   notes: TopicNote[],
 ): Promise<AcceptedConfigs> {
@@ -218,8 +225,8 @@ async function withSourceConfigs(
   const all = { ...source.configs }
   // A source without a policy had Kafka's default, `delete`, while the default of these brokers
   // would compact the records.
-  if (target.isCompacted) all[POLICY] ??= 'delete'
-  if (Number(all[MIN_ISR]) > replicationFactor && held[MIN_ISR] === undefined) {
+  if (target.isCompacted) all[CLEANUP_POLICY] ??= 'delete'
+  if (Number(all[MIN_ISR]) > replicationFactor && keptConfigs[MIN_ISR] === undefined) {
     notes.push({
       text: (topics) =>
         `${MIN_ISR}=${source.configs[MIN_ISR]} is lowered to ${replicationFactor} for ${topics}`,
@@ -227,7 +234,7 @@ async function withSourceConfigs(
     })
     all[MIN_ISR] = String(replicationFactor)
   }
-  const accepted = await target.accepted(held, { ...all, ...held })
+  const accepted = await target.accepted(keptConfigs, { ...all, ...keptConfigs })
   for (const [name, { message }] of accepted.refused)
     notes.push({
       text: (topics) => `${name}=${all[name]} is left out for ${topics}`,
@@ -247,23 +254,27 @@ async function withSuspended(
 ): Promise<AcceptedConfigs> {
   const values = { ...target.configs.effective, ...base }
   const changes = Object.fromEntries([
-    ...RETENTION.filter((name) => values[name] !== '-1').map((name) => [name, '-1'] as const),
+    ...RETENTION_CONFIGS.filter((name) => values[name] !== '-1').map(
+      (name) => [name, '-1'] as const,
+    ),
     ...temporaryConfigs(needs)
       .filter(([name, value, isInTheWay]) => isInTheWay(values[name] ?? value))
       .map(([name, value]) => [name, value] as const),
   ])
   const isMarked =
-    hasPolicy(values, 'compact') || Object.keys(without(changes, staysOff)).length > 0
+    hasPolicy(values, 'compact') || Object.keys(withoutConfigs(changes, staysOff)).length > 0
   // A cluster that cannot alter configs could not undo them, so it gets only those without which
   // records would be lost.
   const dispensable = [
     'max.compaction.lag.ms',
     'compression.type',
-    ...RETENTION.filter((name) => !staysOff.includes(name) && changes[POLICY] === undefined),
+    ...RETENTION_CONFIGS.filter(
+      (name) => !staysOff.includes(name) && changes[CLEANUP_POLICY] === undefined,
+    ),
   ]
   const { configs, refused } = await target.accepted(base, {
     ...base,
-    ...without(changes, target.canAlter ? [] : dispensable),
+    ...withoutConfigs(changes, target.canAlter ? [] : dispensable),
     ...(isMarked && target.canAlter && { [MARKER.name]: MARKER.value }),
   })
   // The rounded size may be above a cap that the exact one is not.

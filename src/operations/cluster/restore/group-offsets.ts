@@ -5,21 +5,22 @@
  */
 import type { Cluster } from '../../../client/cluster.ts'
 import { offlineCoordinators } from '../../../client/group-listing.ts'
-import { nameOf, type Place } from '../../../client/place.ts'
+import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { GroupReplay } from '../../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import { absenceNotes, namesText } from '../../../internal-topics/placement/notes.ts'
-import { attempt } from '../../../sources/attempt.ts'
+import { collectDataError } from '../../../sources/attempt.ts'
 import { livePartitions, type NodePaths } from '../../../sources/locate/nodes.ts'
-import { readGroups } from '../summary/groups.ts'
+import { readClusterGroups } from '../summary/groups.ts'
 import { decidedBatches } from '../../../sources/outcomes/decided-batches.ts'
 import { readTopics } from '../summary/partitions.ts'
 import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
-export type SourceOffset = Place & Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
+export type SourceOffset = PartitionId &
+  Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
 export interface TranslatedOffset extends Omit<RestoredOffset, 'offsetBefore' | 'outcome'> {
   /**
    * The log end offset after the restore, if this run sends records to the partition. A committed
@@ -41,10 +42,10 @@ export function sourceOffsets(
     .filter(({ topic }) => topic === OFFSETS_TOPIC)
     .flatMap((home) => {
       const errors: KafkatsError[] = []
-      attempt(errors, () => {
+      collectDataError(errors, () => {
         for (const batch of decidedBatches(home, errors, onNote)) replay.add(home.partition, batch)
       })
-      return errors.map((error) => damageOf(home.name, error))
+      return errors.map((error) => internalTopicDamage(home.name, error))
     })
   const absent = around.node.absentPartitions().filter(({ topic }) => topic === OFFSETS_TOPIC)
   for (const text of absenceNotes(absent))
@@ -85,7 +86,7 @@ export function noteAbsentOffsets(
 }
 
 /** Describes damage in one of Kafka's internal topics, whose offsets mean nothing to the user. */
-export function damageOf(partition: string, { message }: KafkatsError): RestoreDamage {
+export function internalTopicDamage(partition: string, { message }: KafkatsError): RestoreDamage {
   return { partition, firstOffset: null, lastOffset: null, message }
 }
 
@@ -130,7 +131,7 @@ export async function decideOffsets(
     const [offline] = offlineCoordinators((await readTopics(cluster)).topics)
     if (offline !== undefined) throw offline
   })
-  const found = await readGroups(
+  const found = await readClusterGroups(
     cluster,
     offsets.map(({ groupId }) => groupId),
   )
@@ -140,12 +141,15 @@ export async function decideOffsets(
   const groups = new Map(
     found.groups.map(({ groupId, members, positions }) => [
       groupId,
-      { members, committed: new Map(positions.map((each) => [nameOf(each), each.offset])) },
+      {
+        members,
+        committed: new Map(positions.map((each) => [nameOfPartition(each), each.offset])),
+      },
     ]),
   )
   return offsets.map(({ endOffset, ...each }) => {
     const { members = [], committed } = groups.get(each.groupId) ?? {}
-    const offsetBefore = committed?.get(nameOf(each)) ?? null
+    const offsetBefore = committed?.get(nameOfPartition(each)) ?? null
     if (
       offsetBefore !== null &&
       offsetBefore >= each.offset &&

@@ -16,7 +16,7 @@ export interface ReplacedConfig {
  * Where a restore put the records of one partition. Offsets are decimal strings, because they are
  * stored as JSON.
  */
-export interface SentPartition {
+export interface RestoredRange {
   readonly partition: number
   /**
    * The offset of the first restored record in the cluster. `endOffset` is the offset after the
@@ -29,14 +29,14 @@ export interface SentPartition {
 }
 
 /** The contents of the restore journal of one topic. */
-export interface JournalEntry {
+export interface RestoreJournalEntry {
   /** The id of the topic in the cluster; null until the topic has been created. */
   readonly topicId: string | null
   readonly isFinished: boolean
   readonly replaced: Readonly<Record<string, ReplacedConfig>>
   /** The id of the topic in the source, or else its path. */
   readonly source: string
-  readonly partitions: readonly SentPartition[]
+  readonly partitions: readonly RestoredRange[]
 }
 
 const VERSION = 1
@@ -48,7 +48,7 @@ const MAX_BYTES = 64 * 1024 * 1024
  * file in the user's state directory, because the source may be read-only. It is unrelated to the
  * rollback journal of storage.
  */
-export class Journal {
+export class RestoreJournal {
   readonly path: string
   readonly #names: { readonly clusterId: string; readonly topic: string }
 
@@ -64,7 +64,7 @@ export class Journal {
    * Returns the entry for the topic with this id, or undefined if there is none. Throws
    * InvalidInputError, StorageIoError.
    */
-  read(topicId: string): JournalEntry | undefined {
+  read(topicId: string): RestoreJournalEntry | undefined {
     if (!existsSync(this.path)) return undefined
     const entry = parsed(fs.readFile(this.path, MAX_BYTES).toString())
     if (entry !== undefined) return (entry.topicId ?? topicId) === topicId ? entry : undefined
@@ -81,7 +81,7 @@ export class Journal {
    * @returns the error if it could not be written. A restore goes on without its journal, because a
    * container may have no writable directory.
    */
-  write(entry: JournalEntry): StorageIoError | undefined {
+  write(entry: RestoreJournalEntry): StorageIoError | undefined {
     try {
       makeDurableDirectory(fs, dirname(this.path))
       const text = JSON.stringify({ version: VERSION, ...this.#names, ...entry })
@@ -101,9 +101,9 @@ function stateDirectory(): string {
   return home === undefined ? '/var/lib' : join(home, '.local', 'state')
 }
 
-function parsed(text: string): JournalEntry | undefined {
+function parsed(text: string): RestoreJournalEntry | undefined {
   try {
-    const entry = JSON.parse(text) as JournalEntry & { readonly version: unknown }
+    const entry = JSON.parse(text) as RestoreJournalEntry & { readonly version: unknown }
     const isValid =
       entry.version === VERSION &&
       Object.values(entry.replaced).every(

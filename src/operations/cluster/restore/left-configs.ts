@@ -7,7 +7,7 @@
 import {
   hasPolicy,
   isSameConfig,
-  RETENTION,
+  RETENTION_CONFIGS,
 } from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { ReplacedConfig } from './journal.ts'
@@ -16,7 +16,7 @@ import { CLAMPED_MS, MARKER, temporaryConfigs } from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 
 /** The temporary configs that an earlier restore has left on a topic. */
-export interface LeftConfigs {
+export interface LeftoverConfigs {
   readonly isUnfinished: boolean
   readonly replaced: ReadonlyMap<string, ReplacedConfig>
   /**
@@ -35,7 +35,10 @@ export function hasMarker(own: ConfigProperties): boolean {
  * Returns the leftover configs of a topic. A config that the operator has changed since the restore
  * is not one of them.
  */
-export function leftConfigs({ configs, earlier }: TargetTopic, needs: TopicNeeds): LeftConfigs {
+export function leftoverConfigs(
+  { configs, earlier }: TargetTopic,
+  needs: TopicNeeds,
+): LeftoverConfigs {
   const { own, effective } = configs
   const isSet = (name: string, value: string): boolean =>
     isSameConfig(value, own[name]) || Math.min(Number(value), Number(own[name])) >= CLAMPED_MS
@@ -46,7 +49,7 @@ export function leftConfigs({ configs, earlier }: TargetTopic, needs: TopicNeeds
   const isInJournal = earlier?.isFinished === false
   const suspects = [
     ...(isMarked ? [[MARKER.name, MARKER.value] as const, ...temporaryConfigs(needs)] : []),
-    ...(isMarked || hasPolicy(effective, 'delete') ? RETENTION : []).map(
+    ...(isMarked || hasPolicy(effective, 'delete') ? RETENTION_CONFIGS : []).map(
       (name) => [name, '-1'] as const,
     ),
   ]

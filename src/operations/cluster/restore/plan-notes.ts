@@ -22,21 +22,21 @@ export type OnPlanNote = (text: string, kind?: NoteKind) => void
  */
 export class PlanNotes {
   readonly #onNote: (text: string) => void
-  #held: (NoteKind & { readonly text: string })[] | undefined = []
+  #buffered: (NoteKind & { readonly text: string })[] | undefined = []
 
   constructor(onNote: (text: string) => void) {
     this.#onNote = onNote
   }
 
   readonly add: OnPlanNote = (text, kind) => {
-    if (kind === undefined || this.#held === undefined) this.#onNote(text)
-    else this.#held.push({ ...kind, text })
+    if (kind === undefined || this.#buffered === undefined) this.#onNote(text)
+    else this.#buffered.push({ ...kind, text })
   }
 
   /** Merges the buffered notes, and passes them on. Every later note is passed on at once. */
   close(): void {
-    const kinds = Map.groupBy(this.#held ?? [], ({ ofSeveral }) => ofSeveral(''))
-    this.#held = undefined
+    const kinds = Map.groupBy(this.#buffered ?? [], ({ ofSeveral }) => ofSeveral(''))
+    this.#buffered = undefined
     for (const [first, ...others] of kinds.values()) {
       if (first === undefined) continue
       const names = [...new Set([first, ...others].map(({ name }) => name))]

@@ -5,16 +5,16 @@
  */
 import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import { nameOf } from '../../../client/place.ts'
+import { nameOfPartition } from '../../../client/place.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
-import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
-import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
+import { METADATA_DIR_NAME } from '../../../internal-topics/metadata/log.ts'
+import { mirrorLackNotes } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
 import { retentionAdvice, withRetention } from './configs.ts'
 import {
-  damageOf,
+  internalTopicDamage,
   decideOffsets,
   noteAbsentOffsets,
   type SourceOffset,
@@ -27,14 +27,14 @@ import { readProgress } from './progress.ts'
 import { refuseRedelivery } from './repeated.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
 import { absentLogs } from './source-damage.ts'
-import { selfComparisonNotes, type SourceHold } from './source-hold.ts'
+import { selfComparisonNotes, type SourceLease } from './source-hold.ts'
 import {
   mirrorStateOf,
-  namesRoots,
-  nodeAroundSource,
+  namesLogDirs,
+  nodeOfSource,
   sourceTopics,
   topicFilter,
-  type TopicSelection,
+  type RestoreTopicSelection,
 } from './source-topics.ts'
 import { fullerReplicas, withDeletedTopics } from './stale-nodes.ts'
 import { refuseUnfit, targetNotes } from './target-checks.ts'
@@ -43,7 +43,7 @@ import { TargetTopic } from './target-topic.ts'
 import { planTopic, type TopicPlan, turnsRetentionOn } from './topic-plan.ts'
 import { type OnPlanNote, PlanNotes } from './plan-notes.ts'
 
-export interface PlanOptions extends TopicSelection {
+export interface RestorePlanOptions extends RestoreTopicSelection {
   readonly replicationFactor: number | undefined
   /**
    * The time before which records must lie, and transactions must have been committed, to be
@@ -74,35 +74,35 @@ export interface RestorePlan {
 export async function planRestore(
   cluster: Cluster,
   given: Source,
-  options: PlanOptions & OperationOptions & { readonly skipDamaged: boolean },
-  hold: SourceHold,
+  options: RestorePlanOptions & OperationOptions & { readonly skipDamaged: boolean },
+  lease: SourceLease,
 ): Promise<RestorePlan> {
   const source = await withDeletedTopics(cluster, given, options)
   const notes = new PlanNotes((text) => source.note(text))
-  return planOf(cluster, source, options, hold, notes.add).finally(() => notes.close())
+  return planOf(cluster, source, options, lease, notes.add).finally(() => notes.close())
 }
 
 async function planOf(
   cluster: Cluster,
   source: Source,
-  options: PlanOptions & OperationOptions & { readonly skipDamaged: boolean },
-  hold: SourceHold,
+  options: RestorePlanOptions & OperationOptions & { readonly skipDamaged: boolean },
+  lease: SourceLease,
   onNote: OnPlanNote,
 ): Promise<RestorePlan> {
-  const around = nodeAroundSource(source)
-  const isWanted = topicFilter(source, around, options)
-  const chosen = sourceTopics(source, around, options, isWanted, onNote)
-  const mirror = mirrorStateOf(source, around)
+  const sourceNode = nodeOfSource(source)
+  const isWanted = topicFilter(source, sourceNode, options)
+  const chosen = sourceTopics(source, sourceNode, options, isWanted, onNote)
+  const mirror = mirrorStateOf(source, sourceNode)
   const lacks =
     mirror &&
-    lackNotes(mirror, {
+    mirrorLackNotes(mirror, {
       topics: chosen.map(({ name }) => name),
       groups: options.restoresGroups,
       tombstones: options.skipDamaged === true,
     })
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)
-  hold.take(chosen, shared.clusterId)
+  lease.take(chosen, shared.clusterId)
   const replicas = new Map(mirror?.topics.map((each) => [each.topic, each.replicationFactor]))
   const pairs = await mapInChunks(chosen, async (topic) => {
     const own = { ...options, mirroredReplicas: replicas.get(topic.name), onNote }
@@ -110,8 +110,10 @@ async function planOf(
   })
 
   const groups =
-    options.restoresGroups && around !== undefined ? sourceOffsets(around, onNote) : undefined
-  const byPartition = Map.groupBy(groups?.offsets ?? [], nameOf)
+    options.restoresGroups && sourceNode !== undefined
+      ? sourceOffsets(sourceNode, onNote)
+      : undefined
+  const byPartition = Map.groupBy(groups?.offsets ?? [], nameOfPartition)
   const onRead = readProgress(
     chosen.flatMap(({ partitions }) => partitions),
     options,
@@ -121,7 +123,9 @@ async function planOf(
   const offsetsByTopic: TranslatedOffset[][] = []
   for (const [topic, target] of pairs) {
     const offsetsIn = (partition: number): readonly SourceOffset[] =>
-      topic.isReplaced ? [] : (byPartition.get(nameOf({ topic: topic.name, partition })) ?? [])
+      topic.isReplaced
+        ? []
+        : (byPartition.get(nameOfPartition({ topic: topic.name, partition })) ?? [])
     const positionsIn = (partition: number): bigint[] =>
       offsetsIn(partition).map(({ sourceOffset }) => sourceOffset)
     const plan = await planTopic(topic, target, { ...options, fuller, positionsIn, onRead, onNote })
@@ -133,7 +137,7 @@ async function planOf(
   const decided = await decideOffsets(cluster, offsets)
   if (!options.redelivers) refuseRedelivery(topics, decided)
   for (const text of [...targetNotes(topics), ...selfComparisonNotes(topics)]) onNote(text)
-  const named = namesRoots(source) ? around : undefined
+  const named = namesLogDirs(source) ? sourceNode : undefined
   if (named !== undefined && groups !== undefined) {
     noteAbsentOffsets(
       groups.offsets.filter(({ topic }) => isWanted(topic)),
@@ -142,7 +146,7 @@ async function planOf(
     )
   }
 
-  const { error } = around?.node.metadata ?? {}
+  const { error } = sourceNode?.node.metadata ?? {}
   if (error instanceof NewerMetadataError) {
     if (!options.skipDamaged) throw withoutConfigsError(error)
     onNote(`the topics' configs are unknown, because ${error.message}`)
@@ -154,7 +158,7 @@ async function planOf(
     ...(groups?.damage ?? []),
     ...(error === undefined || error instanceof NewerMetadataError
       ? []
-      : [damageOf(METADATA_FOLDER, error)]),
+      : [internalTopicDamage(METADATA_DIR_NAME, error)]),
   ]
   return {
     topics,
@@ -163,7 +167,7 @@ async function planOf(
       executed: false,
       compared: false,
       topics: topics.map((each) =>
-        summaryOf(
+        restoredTopicOf(
           turnsRetentionOn(each)
             ? { ...each, configs: withRetention(each.configs, each.limits) }
             : each,
@@ -180,7 +184,7 @@ async function planOf(
   }
 }
 
-export function summaryOf(plan: TopicPlan): RestoredTopic {
+export function restoredTopicOf(plan: TopicPlan): RestoredTopic {
   const { source, target, partitions, configs, expiringRecords } = plan
   return {
     topic: target.name,

@@ -1,6 +1,6 @@
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { type OperationOptions, yieldToEventLoop } from '../../../sources/operation.ts'
-import { folderSource, sizeOfSources } from '../../../sources/read/record-source.ts'
+import { partitionDirSource, sizeOfSources } from '../../../sources/read/record-source.ts'
 import type { OnRead } from './source-log.ts'
 
 /**
@@ -12,7 +12,7 @@ export function readProgress(
   paths: readonly PartitionPath[],
   { onProgress }: OperationOptions,
 ): OnRead {
-  const totalBytes = sizeOfSources(paths.map((path) => folderSource(path)))
+  const totalBytes = sizeOfSources(paths.map((path) => partitionDirSource(path)))
   let doneBytes = 0
   return (bytes) => {
     onProgress?.({ doneBytes: (doneBytes += bytes), totalBytes })

@@ -8,7 +8,7 @@ import type { SourceBatch } from '../../copy/source-batch.ts'
  */
 type Counts = Map<number, number>
 
-export interface OpenTransaction {
+export interface UnendedTransaction {
   readonly producerId: bigint
   readonly firstOffset: bigint
 }
@@ -22,15 +22,15 @@ export interface OpenTransaction {
 export class RecordCounts {
   readonly #positions: readonly bigint[]
   readonly #counts: Counts = new Map()
-  readonly #open = new Map<bigint, OpenTransaction & { readonly counts: Counts }>()
+  readonly #open = new Map<bigint, UnendedTransaction & { readonly counts: Counts }>()
   /** For each producer, whether its batches up to an offset are restored. Neighbours with the same outcome share an entry. */
-  readonly #outcomes = new Map<bigint, { lastOffset: bigint; readonly isTaken: boolean }[]>()
+  readonly #outcomes = new Map<bigint, { lastOffset: bigint; readonly isRestored: boolean }[]>()
 
   constructor(positions: readonly bigint[]) {
     this.#positions = [...new Set(positions)].sort((a, b) => (a < b ? -1 : 1))
   }
 
-  get openTransactions(): readonly OpenTransaction[] {
+  get openTransactions(): readonly UnendedTransaction[] {
     return [...this.#open.values()]
   }
 
@@ -42,15 +42,15 @@ export class RecordCounts {
     else for (const { offset } of records()) raise(counts, this.#indexAfter(offset), 1)
   }
 
-  endTransaction(producerId: bigint, lastOffset: bigint, isTaken: boolean): void {
+  endTransaction(producerId: bigint, lastOffset: bigint, isRestored: boolean): void {
     const { counts = [] } = this.#open.get(producerId) ?? {}
     this.#open.delete(producerId)
-    if (isTaken) for (const [index, count] of counts) raise(this.#counts, index, count)
+    if (isRestored) for (const [index, count] of counts) raise(this.#counts, index, count)
     const outcomes = this.#outcomes.get(producerId) ?? []
     this.#outcomes.set(producerId, outcomes)
     const last = outcomes.at(-1)
-    if (last?.isTaken === isTaken) last.lastOffset = lastOffset
-    else outcomes.push({ lastOffset, isTaken })
+    if (last?.isRestored === isRestored) last.lastOffset = lastOffset
+    else outcomes.push({ lastOffset, isRestored })
   }
 
   /**
@@ -62,7 +62,7 @@ export class RecordCounts {
     const { producerId, baseOffset } = batch
     const outcomes = this.#outcomes.get(producerId) ?? []
     const ended = countWhile(outcomes.length, (n) => (outcomes[n]?.lastOffset ?? 0n) < baseOffset)
-    return outcomes[ended]?.isTaken === true
+    return outcomes[ended]?.isRestored === true
   }
 
   /** Returns the number of all records, and of those below each position. */

@@ -4,10 +4,10 @@
  * read its records. The restore journal (operations/cluster/restore/journal.ts) tells the two
  * apart.
  */
-import { nameOf } from '../../../client/place.ts'
+import { nameOfPartition } from '../../../client/place.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
-import type { JournalEntry } from './journal.ts'
+import type { RestoreJournalEntry } from './journal.ts'
 import type { RestoredOffset } from './result.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
@@ -34,7 +34,7 @@ interface EarlierCopy {
 export function sentRecords({
   source,
   partitions,
-}: TopicPlan): Pick<JournalEntry, 'source' | 'partitions'> {
+}: TopicPlan): Pick<RestoreJournalEntry, 'source' | 'partitions'> {
   return {
     source: source.topicId ?? source.partitions[0]?.dir ?? source.name,
     partitions: partitions.map(({ partition, baseOffset, records, log }) => ({
@@ -58,7 +58,7 @@ export function refuseRedelivery(
 ): void {
   const copies = new Map(topics.filter(({ target }) => !target.isOriginal).flatMap(earlierCopies))
   const affected = offsets.flatMap(({ groupId, topic, partition, offset, offsetBefore }) => {
-    const copy = copies.get(nameOf({ topic, partition }))
+    const copy = copies.get(nameOfPartition({ topic, partition }))
     if (copy === undefined || offsetBefore === null) return []
     const { startOffset, endOffset, baseOffset, isGuess } = copy
     const read = (offsetBefore < endOffset ? offsetBefore : endOffset) - startOffset
@@ -95,7 +95,7 @@ function earlierCopies(plan: TopicPlan): (readonly [partition: string, EarlierCo
   return partitions
     .filter(isIncomplete)
     .flatMap(({ partition, baseOffset, log }): [string, EarlierCopy][] => {
-      const name = nameOf({ topic, partition })
+      const name = nameOfPartition({ topic, partition })
       if (isGuess) return [[name, { startOffset: 0n, endOffset: baseOffset, baseOffset, isGuess }]]
       const before = sent.get(partition)
       if (before === undefined || BigInt(before.baseOffset) >= baseOffset) return []

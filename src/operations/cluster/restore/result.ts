@@ -1,4 +1,4 @@
-import type { FormerRetention } from '../../../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../../../internal-topics/placement/destination-configs.ts'
 import type { MirrorState } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 
@@ -38,7 +38,7 @@ export interface RestoredTopic {
    */
   readonly hasSourceConfigs: boolean
   /** The configs that turn retention on again, as far as they are known. Null stands for the brokers' default. */
-  readonly retention: FormerRetention
+  readonly retention: PreviousRetention
   /** How many restored records that retention would now delete at most; null if a default of the brokers is unknown. */
   readonly expiringRecords: number | null
   /** The partitions that the source has. */

@@ -1,11 +1,11 @@
 import {
   type Cluster,
-  type ClusterOptions,
+  type ClusterClientOptions,
   reworded,
   withCluster,
 } from '../../../client/cluster.ts'
-import { hasMembers } from '../../../client/group-coordinator.ts'
-import { isOfCluster } from '../../../client/refusal.ts'
+import { nonEmptyGroupError } from '../../../client/group-coordinator.ts'
+import { isClusterError } from '../../../client/refusal.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import {
   BrokerRefusedError,
@@ -19,18 +19,18 @@ import type { OperationOptions } from '../../../sources/operation.ts'
 import type { ThroughputLimit } from '../../append/throughput.ts'
 import { commitToCluster } from '../commit-offsets.ts'
 import { decideOffsets } from './group-offsets.ts'
-import { type PlanOptions, planRestore, type RestorePlan, summaryOf } from './plan.ts'
+import { type RestorePlanOptions, planRestore, type RestorePlan, restoredTopicOf } from './plan.ts'
 import { readProgress } from './progress.ts'
 import { readBack } from './read-back.ts'
 import type { ClusterRestore, RestoredOffset } from './result.ts'
 import { sendRecords } from './send.ts'
-import { SourceHold } from './source-hold.ts'
+import { SourceLease } from './source-hold.ts'
 import type { OnRead } from './source-log.ts'
 import { SuspendedTopic } from './suspended-topic.ts'
 import { joinedNotes, type TopicNote } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
-export interface RestoreOptions extends PlanOptions {
+export interface RestoreOptions extends RestorePlanOptions {
   readonly dryRun: boolean
   /**
    * Whether the readable records of a damaged source are restored. Otherwise damage stops the
@@ -58,14 +58,14 @@ export interface RestoreOptions extends PlanOptions {
  * Throws as {@link planRestore}, and BrokerRefusedError or BrokerUnreachableError while it writes.
  */
 export function restoreIntoCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   source: Source,
   options: RestoreOptions,
 ): Promise<ClusterRestore> {
-  const hold = new SourceHold(source, options.dryRun)
+  const lease = new SourceLease(source, options.dryRun)
   return withCluster(connection, async (cluster) => {
     const plan = await options.runPass('Checking', (progress) =>
-      planRestore(cluster, source, { ...options, ...progress }, hold),
+      planRestore(cluster, source, { ...options, ...progress }, lease),
     )
     const { summary } = plan
     options.onPlan(summary)
@@ -74,24 +74,24 @@ export function restoreIntoCluster(
     if (refusals.length > 0) return summary
     if (options.dryRun) reportMembers(summary.offsets, options)
     if (options.dryRun || !(await options.confirms(summary))) return summary
-    hold.beginWriting(plan.topics)
+    lease.beginWriting(plan.topics)
     try {
       const restored = await restoreTopics(plan, options, (text) => source.note(text))
       const offsets = await restoreOffsets(cluster, plan, options)
-      hold.finish(offsets)
+      lease.finish(offsets)
       return { ...summary, executed: true, ...restored, offsets }
     } catch (error) {
       // A BrokerRefusedError without a Kafka error code means that the topic has changed, so a
       // repeated restore could not continue.
       const isFinal = error instanceof BrokerRefusedError && error.kafkaError === undefined
-      if (!isOfCluster(error) || isFinal) throw error
+      if (!isClusterError(error) || isFinal) throw error
       const hints = [
         error.hint ?? [],
         'the restore is incomplete, and the same command continues it',
       ]
       throw reworded(error, error.message, hints.flat().join('; '))
     }
-  }).finally(() => hold.close())
+  }).finally(() => lease.close())
 }
 
 /** Returns the errors that stop the restore unless `--skip-damaged` is given. */
@@ -164,7 +164,7 @@ async function restoreTopics(
   return {
     compared,
     topics: suspended.map(({ plan, configs, expiringRecords }) =>
-      summaryOf({ ...plan, configs, expiringRecords }),
+      restoredTopicOf({ ...plan, configs, expiringRecords }),
     ),
   }
 }
@@ -190,5 +190,6 @@ async function restoreOffsets(
 
 function reportMembers(offsets: readonly RestoredOffset[], { onError }: RestoreOptions): void {
   const active = offsets.filter(({ outcome }) => outcome === 'has-members')
-  for (const groupId of new Set(active.map((each) => each.groupId))) onError(hasMembers(groupId))
+  for (const groupId of new Set(active.map((each) => each.groupId)))
+    onError(nonEmptyGroupError(groupId))
 }

@@ -1,5 +1,5 @@
 import { newProducer } from '../../../client/producer-id.ts'
-import { TopicPartition } from '../../../client/topic-partition.ts'
+import { ClusterPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
 import { BrokerRefusedError } from '../../../base/errors.ts'
 import type { ThroughputLimit } from '../../append/throughput.ts'
@@ -64,7 +64,7 @@ async function sendRest(
   const waiting = partitions.flatMap((each, index): Transfer[] => {
     const before = appended[index] ?? 0
     if (before === each.records) return []
-    const to = topic.to(new TopicPartition(cluster, name, each.partition, leaders))
+    const to = topic.to(new ClusterPartition(cluster, name, each.partition, leaders))
     const firstOffset = each.baseOffset + BigInt(before)
     if (ranges[index]?.logEndOffset !== firstOffset)
       throw new TargetChangedError(to.name, firstOffset)
@@ -81,12 +81,12 @@ async function sendRest(
         appended[index] = done + count
       },
     })
-    return [{ sender, batches: pushed(each.log.batches(before, onRead)) }]
+    return [{ sender, batches: asBatchSource(each.log.batches(before, onRead)) }]
   })
   await sendInTurns(topic, waiting, { openCount, limit })
 }
 
-function pushed(batches: AsyncGenerator<SourceBatch, void>): BatchSource {
+function asBatchSource(batches: AsyncGenerator<SourceBatch, void>): BatchSource {
   return {
     read: async (take) => {
       for (let next = await batches.next(); next.done !== true; next = await batches.next())

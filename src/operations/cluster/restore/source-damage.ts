@@ -4,8 +4,8 @@
  */
 import { highest } from '../../../base/collections/highest.ts'
 import { logFileName, type TopicPartition } from '../../../storage/index.ts'
-import { absenceText, fateText, reasonOf } from '../../../sources/losses/absence.ts'
-import type { FormerLog } from '../../../sources/locate/former-log.ts'
+import { absenceText, fateText, absenceReasonOf } from '../../../sources/losses/absence.ts'
+import type { ExpectedLog } from '../../../sources/locate/former-log.ts'
 import { lostLogs } from '../../../sources/losses/loss-report.ts'
 import { vanishedPartitionsOf } from '../../../sources/losses/lost-partitions.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
@@ -13,8 +13,8 @@ import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../../sources/locate/source.ts'
 import { tryLoading } from '../../../sources/start-checks/trial.ts'
 import { holesOf } from '../../repair/refill/holes.ts'
-import { Replica } from '../../repair/refill/replica.ts'
-import { Survey } from '../../repair/refill/survey.ts'
+import { LogCopy } from '../../repair/refill/replica.ts'
+import { LogSurvey } from '../../repair/refill/survey.ts'
 import type { RestoreDamage } from './result.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
@@ -24,23 +24,29 @@ import type { OnPlanNote } from './plan-notes.ts'
  */
 export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage[] {
   const { fs, name: partition } = path
-  const log = new Replica(fs, path)
+  const log = new LogCopy(fs, path)
   // The expected log, which is what the checkpoints and other side files say that the log held, is
   // read first, because a broker may be appending to the log.
-  const { former } = log
-  const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
+  const { expectedLog } = log
+  const holes = holesOf({
+    log,
+    expectedLog,
+    survey: new LogSurvey(log),
+    options: { fs, config: {} },
+  })
   return holes.flatMap(({ segment, position, end, from, to, where, isTail, absence }) => {
     const isLost = absence?.fate === 'lost'
     const hasBadBytes = end > position
     if (absence?.fate === 'unknown' && !hasBadBytes)
       onNote(absenceText(absence, partition), {
         name: partition,
-        ofSeveral: (names) => `offsets of ${names} are ${fateText(absence)}: ${reasonOf(absence)}`,
+        ofSeveral: (names) =>
+          `offsets of ${names} are ${fateText(absence)}: ${absenceReasonOf(absence)}`,
       })
     if (!isLost && !hasBadBytes) return []
-    const firstOffset = highest(from, former.logStartOffset)
+    const firstOffset = highest(from, expectedLog.logStartOffset)
     if (to <= firstOffset && where !== 'log-end') return []
-    if (!isLost && where === 'log-end' && isTail && isLoaded(former)) {
+    if (!isLost && where === 'log-end' && isTail && isLoaded(expectedLog)) {
       onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`, {
         name: partition,
         ofSeveral: (names) => `${names} end in incomplete batches, which are left out`,
@@ -59,8 +65,10 @@ export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage
  * after a crash. After a clean shutdown, some tails keep it from loading the partition, which
  * `verify` reports as damage.
  */
-function isLoaded({ fs, dir, root }: FormerLog): boolean {
-  return root?.cleanShutdown !== true || tryLoading(fs, dir, root)?.refusal === undefined
+function isLoaded({ fs, dir, logDirState }: ExpectedLog): boolean {
+  return (
+    logDirState?.cleanShutdown !== true || tryLoading(fs, dir, logDirState)?.refusal === undefined
+  )
 }
 
 /** The wanted partitions and topics that the log directories of a source lack. */
@@ -76,7 +84,7 @@ export interface AbsentLogs {
 
 export function absentLogs(
   source: Source,
-  around: NodePaths,
+  sourceNode: NodePaths,
   isWanted: (topic: string) => boolean,
 ): AbsentLogs {
   const present = new Set(source.named.flatMap(partitionsAt).map(({ topic }) => topic))
@@ -87,7 +95,7 @@ export function absentLogs(
     lastOffset: absence.to - 1n,
     message: path.fs.exists(path.dir) ? 'its directory has no segment' : 'its directory is missing',
   }))
-  const vanished = vanishedPartitionsOf(around)
+  const vanished = vanishedPartitionsOf(sourceNode)
     .filter(isRestored)
     .map(({ path, logStartOffset = null }) => ({
       partition: path.name,
@@ -101,6 +109,8 @@ export function absentLogs(
     damage: [...byName.values()].sort((a, b) =>
       a.partition.localeCompare(b.partition, 'en', { numeric: true }),
     ),
-    topics: around.node.topicNames.filter((topic) => isWanted(topic) && !present.has(topic)).sort(),
+    topics: sourceNode.node.topicNames
+      .filter((topic) => isWanted(topic) && !present.has(topic))
+      .sort(),
   }
 }

@@ -13,13 +13,13 @@ import { earlierTopics, isStaleCopy } from '../../../internal-topics/placement/m
 import { readMirrorFile } from '../../../internal-topics/placement/mirror-state.ts'
 import {
   hasLapsed,
-  type HeldTopic,
-  HOLD_DAYS,
-  holdPath,
-  type MirrorHold,
-  readHolds,
+  type LeasedTopic,
+  LEASE_DAYS,
+  leasePath,
+  type MirrorLease,
+  readLeases,
   releaseTopics,
-  writeHold,
+  writeLease,
 } from '../../../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import {
@@ -35,25 +35,25 @@ import type { RestoredOffset } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
-interface HeldMirror {
-  readonly root: string
+interface LeasedMirror {
+  readonly logDir: string
   /** Whether the mirror follows the cluster that the restore writes to. */
   readonly followsTarget: boolean
   /**
    * Whether the mirror has `--keep`, and so would have the records of a refilled partition twice.
    */
   readonly keeps: boolean
-  hold: MirrorHold
+  lease: MirrorLease
 }
 
 /**
  * The leases on all mirrors that a restore reads. They last from the plan until this run or a later
  * one has finished.
  */
-export class SourceHold {
+export class SourceLease {
   readonly #source: Source
   readonly #dryRun: boolean
-  readonly #mirrors: HeldMirror[] = []
+  readonly #mirrors: LeasedMirror[] = []
 
   constructor(source: Source, dryRun: boolean) {
     this.#source = source
@@ -65,12 +65,12 @@ export class SourceHold {
    * nothing, and only gets the notes.
    */
   take(topics: readonly SourceTopic[], clusterId: string): void {
-    for (const [root, own] of Map.groupBy(topics, ({ partitions }) => partitions[0]?.root)) {
+    for (const [logDir, own] of Map.groupBy(topics, ({ partitions }) => partitions[0]?.logDir)) {
       // The mirror's file is looked for only on the disk, because no mirror runs in an archive or a
       // bucket.
       const origin =
-        root === undefined ? undefined : readMirrorFile(diskFileSystem, join(root, MIRROR_NAME))
-      if (root === undefined || origin === undefined) continue
+        logDir === undefined ? undefined : readMirrorFile(diskFileSystem, join(logDir, MIRROR_NAME))
+      if (logDir === undefined || origin === undefined) continue
       const followsTarget = origin['clusterId'] === clusterId
       const renamed = own.filter(({ name, targetName }) => name !== targetName)
       if (followsTarget && renamed.length > 0) {
@@ -79,8 +79,8 @@ export class SourceHold {
         )
       }
       if (this.#dryRun) continue
-      const hold: MirrorHold = {
-        path: holdPath(root, randomUUID()),
+      const lease: MirrorLease = {
+        path: leasePath(logDir, randomUUID()),
         stage: 'planning',
         owner: thisProcess(),
         clusterId,
@@ -92,12 +92,12 @@ export class SourceHold {
         })),
       }
       try {
-        writeHold(hold)
-        this.#mirrors.push({ root, followsTarget, keeps: (origin['keepMs'] ?? 0) !== 0, hold })
+        writeLease(lease)
+        this.#mirrors.push({ logDir, followsTarget, keeps: (origin['keepMs'] ?? 0) !== 0, lease })
       } catch (error) {
         throwIfMachineFailure(error)
         if (!(error instanceof StorageIoError)) throw error
-        if (!followsTarget && !hasLiveWriter(diskFileSystem, root, root)) continue
+        if (!followsTarget && !hasLiveWriter(diskFileSystem, logDir, logDir)) continue
         this.#source.note(
           `do not run the mirror until this restore has finished, because it cannot be told to keep the source in place: ${error.message}`,
         )
@@ -112,7 +112,7 @@ export class SourceHold {
   beginWriting(plans: readonly TopicPlan[]): void {
     const byName = new Map(plans.map((plan) => [plan.target.name, plan]))
     for (const mirror of this.#mirrors) {
-      const topics = mirror.hold.topics.map((topic): HeldTopic => {
+      const topics = mirror.lease.topics.map((topic): LeasedTopic => {
         const plan = byName.get(topic.targetName)
         if (!mirror.followsTarget || plan?.source.name !== topic.targetName) return topic
         const refilled = refilledBy(plan)
@@ -122,8 +122,8 @@ export class SourceHold {
           isInPlace: refilled.length > 0 || plan.partitions.some(isIncomplete),
         }
       })
-      writeHold({ ...mirror.hold, stage: 'writing', topics })
-      mirror.hold = { ...mirror.hold, stage: 'writing', topics }
+      writeLease({ ...mirror.lease, stage: 'writing', topics })
+      mirror.lease = { ...mirror.lease, stage: 'writing', topics }
     }
   }
 
@@ -138,15 +138,17 @@ export class SourceHold {
         .filter(({ outcome }) => outcome === 'has-members' || outcome === 'failed')
         .map(({ topic }) => topic),
     )
-    for (const { root, keeps, hold } of this.#mirrors) {
-      const ids = new Set(hold.topics.map(({ topicId }) => topicId))
-      const isDone = ({ targetName }: HeldTopic): boolean => !open.has(targetName)
-      const topics = hold.topics.filter((each) => keeps && isDone(each) && each.refilled.length > 0)
-      writeHold({ ...hold, path: holdPath(root, randomUUID()), stage: 'finished', topics })
-      for (const other of readHolds(root).holds) {
+    for (const { logDir, keeps, lease } of this.#mirrors) {
+      const ids = new Set(lease.topics.map(({ topicId }) => topicId))
+      const isDone = ({ targetName }: LeasedTopic): boolean => !open.has(targetName)
+      const topics = lease.topics.filter(
+        (each) => keeps && isDone(each) && each.refilled.length > 0,
+      )
+      writeLease({ ...lease, path: leasePath(logDir, randomUUID()), stage: 'finished', topics })
+      for (const other of readLeases(logDir).leases) {
         if (hasLapsed(other)) releaseTopics(other, () => true)
-        else if (other.path === hold.path) releaseTopics(other, isDone)
-        else if (other.clusterId === hold.clusterId && wasInterrupted(other))
+        else if (other.path === lease.path) releaseTopics(other, isDone)
+        else if (other.clusterId === lease.clusterId && wasInterrupted(other))
           releaseTopics(other, ({ topicId }) => ids.has(topicId))
       }
     }
@@ -157,21 +159,21 @@ export class SourceHold {
    * stays.
    */
   close(): void {
-    for (const { hold } of this.#mirrors) {
-      if (hold.stage === 'planning') releaseTopics(hold, () => true)
-      else if (diskFileSystem.exists(hold.path)) {
-        const effect = hold.topics.some(({ isInPlace }) => isInPlace)
+    for (const { lease } of this.#mirrors) {
+      if (lease.stage === 'planning') releaseTopics(lease, () => true)
+      else if (diskFileSystem.exists(lease.path)) {
+        const effect = lease.topics.some(({ isInPlace }) => isInPlace)
           ? 'does not copy'
           : 'removes nothing from'
         this.#source.note(
-          `the mirror ${effect} the unfinished topics until this restore is repeated, or for ${HOLD_DAYS} days; to give the restore up, remove ${hold.path}`,
+          `the mirror ${effect} the unfinished topics until this restore is repeated, or for ${LEASE_DAYS} days; to give the restore up, remove ${lease.path}`,
         )
       }
     }
   }
 }
 
-function wasInterrupted({ stage, owner, path }: MirrorHold): boolean {
+function wasInterrupted({ stage, owner, path }: MirrorLease): boolean {
   return stage !== 'finished' && (owner.pid === process.pid || isOwnerAlive(owner, path) !== true)
 }
 
@@ -179,7 +181,7 @@ function wasInterrupted({ stage, owner, path }: MirrorHold): boolean {
  * Returns the refilled partitions: those of the very topic that the source was copied from which
  * get records again that they once had at lower offsets.
  */
-function refilledBy({ target, partitions }: TopicPlan): HeldTopic['refilled'] {
+function refilledBy({ target, partitions }: TopicPlan): LeasedTopic['refilled'] {
   return partitions
     .filter(({ log, baseOffset }) => target.isOriginal && log.recordsBelow(baseOffset) > 0)
     .map(({ partition, baseOffset, records }) => ({
@@ -204,14 +206,14 @@ export function selfComparisonNotes(plans: readonly TopicPlan[]): string[] {
       target,
       partitions,
     }) => {
-      if (first?.root === undefined || !target.isOriginal || partitions.some(isIncomplete))
+      if (first?.logDir === undefined || !target.isOriginal || partitions.some(isIncomplete))
         return []
-      const { fs, root } = first
-      const last = earlierTopics(fs, root, name).findLast(
-        (each) => !isStaleCopy(fs, join(root, each)),
+      const { fs, logDir } = first
+      const last = earlierTopics(fs, logDir, name).findLast(
+        (each) => !isStaleCopy(fs, join(logDir, each)),
       )
       if (last === undefined) return []
-      return `${name} in the mirror is a copy of the topic that the cluster has now, so nothing is sent; if that topic is empty or half restored, "kafkats restore ${shellQuoted(join(dirname(first.shown), last))} --bootstrap-server HOST:PORT" fills it from the earlier one`
+      return `${name} in the mirror is a copy of the topic that the cluster has now, so nothing is sent; if that topic is empty or half restored, "kafkats restore ${shellQuoted(join(dirname(first.displayPath), last))} --bootstrap-server HOST:PORT" fills it from the earlier one`
     },
   )
 }

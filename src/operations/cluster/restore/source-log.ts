@@ -8,9 +8,9 @@ import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../../sources/outcomes/transaction-outcomes.ts'
 import { undecidedText } from '../../../sources/read/committed-records.ts'
-import { isDamage } from '../../../sources/read/damage.ts'
+import { isBatchDamage } from '../../../sources/read/damage.ts'
 import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
-import { folderSource, type RecordSource } from '../../../sources/read/record-source.ts'
+import { partitionDirSource, type PartitionSource } from '../../../sources/read/record-source.ts'
 import { withRightNames } from '../../../sources/scan/false-names.ts'
 import { RecordCounts } from './record-counts.ts'
 import type { RestoreDamage } from './result.ts'
@@ -57,7 +57,7 @@ export class SourceLog {
    */
   sizeInBytes = 0
   maxTimestamp = NO_TIMESTAMP
-  readonly #source: RecordSource
+  readonly #source: PartitionSource
   readonly #options: SourceLogOptions
   readonly #counts: RecordCounts
   readonly #transactions: TransactionOutcomes
@@ -77,7 +77,7 @@ export class SourceLog {
 
   private constructor(path: PartitionPath, options: SourceLogOptions) {
     this.path = path
-    this.#source = folderSource(path)
+    this.#source = partitionDirSource(path)
     this.#options = options
     this.#counts = new RecordCounts(options.positions)
     this.damage = damageIn(path, options.onNote)
@@ -114,10 +114,10 @@ export class SourceLog {
       let isFirst = true
       for (let passed = 0; passed < this.records;) {
         const event = await pass.next()
-        if (event === undefined || event.kind === 'tail') throw this.#hasChanged()
+        if (event === undefined || event.kind === 'tail') throw this.#sourceChangedError()
         if (event.kind !== 'batch' || this.#unreadable.has(event.batch.lastOffset)) continue
         const found = sourceBatchOf(event, this.#options.untilTimestamp)
-        if (isFirst && headOf(found) !== this.#head) throw this.#hasChanged()
+        if (isFirst && headOf(found) !== this.#head) throw this.#sourceChangedError()
         isFirst = false
         if (found.count > 0 && this.#counts.has(found.batch)) {
           const rest = Math.min((passed += found.count) - skipped, found.count)
@@ -143,14 +143,15 @@ export class SourceLog {
     await closeAfter(await this.#source.open({ corrects: true, control: true }), async (pass) => {
       for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
         if (event.kind === 'tail') break
-        if (event.kind === 'omission' && event.cause === 'overtaken') throw this.#hasChanged()
+        if (event.kind === 'omission' && event.cause === 'overtaken')
+          throw this.#sourceChangedError()
         if (event.kind === 'damage') this.#transactions.damaged()
         if (event.kind !== 'batch') continue
         this.#take(event)
         await onRead(event.batch.sizeInBytes)
       }
     })
-    for (const marker of this.#transactions.lostAtEnd()) this.#endByLost(marker)
+    for (const marker of this.#transactions.lostAtEnd()) this.#endWithLostMarker(marker)
     for (const doubt of this.#transactions.doubts)
       onNote(doubtText(doubt, name), {
         name,
@@ -180,7 +181,7 @@ export class SourceLog {
       const found = batch.isControl ? undefined : sourceBatchOf(event, untilTimestamp)
       if (found !== undefined) needs.add(found)
       for (const marker of this.#transactions.lostBefore(batch))
-        this.#endByLost(marker, batch.maxTimestamp)
+        this.#endWithLostMarker(marker, batch.maxTimestamp)
       const ended = this.#transactions.observe(batch)
       this.endOffset = batch.lastOffset + 1n
       if (found !== undefined) {
@@ -199,7 +200,7 @@ export class SourceLog {
         ended.outcome === 'commit' && isInTime,
       )
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isBatchDamage(error)) throw error
       this.#transactions.damaged()
       this.#unreadable.add(batch.lastOffset)
       this.damage.push({
@@ -216,11 +217,11 @@ export class SourceLog {
    * @param nextTimestamp the timestamp of the batch after the marker, which stands in for the
    * marker's own
    */
-  #endByLost(marker: LostMarker, nextTimestamp?: bigint): void {
+  #endWithLostMarker(marker: LostMarker, nextTimestamp?: bigint): void {
     const { producerId, firstOffset, lastOffset, outcome } = marker
     const { untilTimestamp: until, skipDamaged, onNote } = this.#options
     if (this.#transactions.isGuessed(marker) && !skipDamaged) {
-      throw new InvalidArgumentError(undecidedText(this.path.shown, firstOffset), {
+      throw new InvalidArgumentError(undecidedText(this.path.displayPath, firstOffset), {
         hint: 'add the missing segments, or name the partition in its log directory; --skip-damaged restores the other records',
       })
     }
@@ -239,9 +240,9 @@ export class SourceLog {
     )
   }
 
-  #hasChanged(): InvalidInputError {
+  #sourceChangedError(): InvalidInputError {
     return new InvalidInputError(
-      `records were removed from ${this.path.shown} during the restore`,
+      `records were removed from ${this.path.displayPath} during the restore`,
       {
         hint: 'stop the mirror or the broker that writes there, or restore a copy of the directory',
       },

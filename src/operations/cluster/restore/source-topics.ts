@@ -7,7 +7,7 @@ import { TopicPattern } from '../../../internal-topics/topic-pattern.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import {
   byTopicAndNumber,
-  isKafkasOwn,
+  isKafkaInternalTopic,
   OFFSETS_TOPIC,
 } from '../../../internal-topics/internal-topics.ts'
 import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
@@ -20,7 +20,7 @@ import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/pl
 import {
   type ConfigProperties,
   isValidTopicName,
-  partitionFolderName,
+  partitionDirName,
   topicIdIn,
   type TopicPartition,
 } from '../../../storage/index.ts'
@@ -28,11 +28,11 @@ import type { NodePaths } from '../../../sources/locate/nodes.ts'
 import { type PartitionPath, withTopicId } from '../../../sources/locate/resolve-path.ts'
 import { partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
 import { absentLogs } from './source-damage.ts'
-import { type Need, notedNodeOf, survey } from '../../../sources/locate/survey.ts'
+import { type PartitionNeed, surveyedNodeOf, survey } from '../../../sources/locate/survey.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
 /** The options that exclude or rename topics of the source. */
-export interface TopicSelection {
+export interface RestoreTopicSelection {
   /** Names or regular expressions of topics to leave out. */
   readonly excluded: readonly string[]
   /** The new names of topics, keyed by their names in the source. */
@@ -76,28 +76,28 @@ const SKIPPING = '--skip-damaged restores only what is here'
  * the offsets of groups can be restored only together with their records. Partitions that are
  * simply missing are not required, because a backup may leave out that topic on purpose.
  */
-const NEED_OF_GROUPS: Need = {
-  isNeeded: ({ topic, whereabouts }) => topic === OFFSETS_TOPIC && whereabouts.kind !== 'missing',
+const NEED_OF_GROUPS: PartitionNeed = {
+  isNeeded: ({ topic, location }) => topic === OFFSETS_TOPIC && location.kind !== 'missing',
   otherwise: '--no-groups restores no offsets of groups, and --skip-damaged those that are here',
 }
 
-export function namesRoots(source: Source): boolean {
+export function namesLogDirs(source: Source): boolean {
   return source.named.every(({ kind }) => kind === 'data-root')
 }
 
 /** The log directories that are named, or that the named partitions are in. Undefined if they are in none. */
-export function nodeAroundSource(source: Source): NodePaths | undefined {
-  if (namesRoots(source)) return notedNodeOf(source)
-  const roots = new Set(source.partitions().flatMap(({ root }) => root ?? []))
-  return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
+export function nodeOfSource(source: Source): NodePaths | undefined {
+  if (namesLogDirs(source)) return surveyedNodeOf(source)
+  const logDirs = new Set(source.partitions().flatMap(({ logDir }) => logDir ?? []))
+  return logDirs.size === 0 ? undefined : new Source(source.fs, [...logDirs]).node()
 }
 
 /** Returns the state that a mirror has recorded, or undefined unless the source is in a mirror. */
 export function mirrorStateOf(
   { fs }: Source,
-  around: NodePaths | undefined,
+  sourceNode: NodePaths | undefined,
 ): MirrorState | undefined {
-  return around?.roots.flatMap(({ dir }) => readMirrorState(fs, dir) ?? [])[0]
+  return sourceNode?.logDirs.flatMap(({ dir }) => readMirrorState(fs, dir) ?? [])[0]
 }
 
 /**
@@ -106,20 +106,20 @@ export function mirrorStateOf(
  */
 export function topicFilter(
   source: Source,
-  around: NodePaths | undefined,
-  { excluded }: TopicSelection,
+  sourceNode: NodePaths | undefined,
+  { excluded }: RestoreTopicSelection,
 ): (topic: string) => boolean {
   const names = new Set([
     ...source.named.flatMap(partitionsAt).map(({ topic }) => topic),
     ...source.clusters.flatMap(({ topicNames }) => topicNames),
-    ...(around?.node.topicNames ?? []),
+    ...(sourceNode?.node.topicNames ?? []),
   ])
   const patterns = new Map(
     excluded.map((text) => [text, new TopicPattern(text, '--exclude-topic')]),
   )
   const leftOut = new Set([...patterns.values()].flatMap((pattern) => pattern.among(names)))
   const isWanted = (topic: string): boolean =>
-    !leftOut.has(topic) && (source.topics?.has(topic) ?? !isKafkasOwn(topic))
+    !leftOut.has(topic) && (source.topics?.has(topic) ?? !isKafkaInternalTopic(topic))
   for (const [text, pattern] of patterns) {
     pattern.refuseLeftOut([...names].filter(isWanted))
     if (pattern.among(names).length > 0) continue
@@ -137,8 +137,8 @@ export function topicFilter(
  */
 export function sourceTopics(
   source: Source,
-  around: NodePaths | undefined,
-  selection: TopicSelection & {
+  sourceNode: NodePaths | undefined,
+  selection: RestoreTopicSelection & {
     readonly restoresGroups: boolean
     readonly untilTimestamp: bigint | undefined
     readonly skipDamaged: boolean
@@ -146,21 +146,23 @@ export function sourceTopics(
   isWanted: (topic: string) => boolean,
   onNote: OnPlanNote,
 ): SourceTopic[] {
-  const mirror = mirrorStateOf(source, around)
+  const mirror = mirrorStateOf(source, sourceNode)
   const mirrored = new Map(mirror?.topics.map((each) => [each.topic, each]))
   const byName = Map.groupBy(chosenPartitions(source, isWanted), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
-    const current = around?.node.topic(name)
+    const current = sourceNode?.node.topic(name)
     const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
     const state = isReplaced ? undefined : current
     const recorded = mirror && (mirrored.get(name)?.configs ?? 'unknown')
-    const configs = recorded === 'unread' ? undefined : state && around?.node.configsOf(name)
+    const configs = recorded === 'unread' ? undefined : state && sourceNode?.node.configsOf(name)
     const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
     const compaction =
       configs === undefined
-        ? compactionOf(name, { wasCleaned: !isReplaced && around?.node.wasCleaned(name) === true })
-        : around?.node.compactionOf(name)
+        ? compactionOf(name, {
+            wasCleaned: !isReplaced && sourceNode?.node.wasCleaned(name) === true,
+          })
+        : sourceNode?.node.compactionOf(name)
     if (compaction?.isGuess === true) {
       onNote(
         `${name} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
@@ -171,7 +173,7 @@ export function sourceTopics(
         },
       )
     }
-    const copied = configs && around && configsOfCopy(around.node.effectiveConfigsOf(name))
+    const copied = configs && sourceNode && configsOfCopy(sourceNode.node.effectiveConfigsOf(name))
     return {
       name,
       partitions,
@@ -199,8 +201,8 @@ export function sourceTopics(
     read,
     range: { endTimestamp: selection.untilTimestamp },
     needs: [
-      needOfTopics(source, around, topics, isWanted),
-      ...(selection.restoresGroups && around !== undefined ? [NEED_OF_GROUPS] : []),
+      needOfTopics(source, sourceNode, topics, isWanted),
+      ...(selection.restoresGroups && sourceNode !== undefined ? [NEED_OF_GROUPS] : []),
     ],
     otherwise: selection.skipDamaged
       ? ''
@@ -224,23 +226,24 @@ export function sourceTopics(
 /** Declares that a restore needs each partition of each wanted topic, wherever it is. */
 function needOfTopics(
   source: Source,
-  around: NodePaths | undefined,
+  sourceNode: NodePaths | undefined,
   topics: readonly SourceTopic[],
   isWanted: (topic: string) => boolean,
-): Need {
+): PartitionNeed {
   // A replaced topic is left out, because the metadata log has the partitions of the later topic.
   const names = new Set(topics.filter((each) => !each.isReplaced).map(({ name }) => name))
   // Lost partitions are left out, because the plan reports them as damage.
-  const lost = around && namesRoots(source) ? absentLogs(source, around, isWanted).damage : []
+  const lost =
+    sourceNode && namesLogDirs(source) ? absentLogs(source, sourceNode, isWanted).damage : []
   const lostNames = new Set(lost.map(({ partition }) => partition))
   const isNumbered = ({ topic, partition }: TopicPartition): boolean =>
-    names.has(topic) && !lostNames.has(partitionFolderName(topic, partition))
+    names.has(topic) && !lostNames.has(partitionDirName(topic, partition))
   const present = new Set(topics.map(({ name }) => name))
   return {
     isNeeded: (each) =>
       isNumbered(each) ||
       (isWanted(each.topic) &&
-        (!present.has(each.topic) || each.whereabouts.kind === 'other-directory')),
+        (!present.has(each.topic) || each.location.kind === 'other-directory')),
     isNumbered,
     otherwise: `--exclude-topic leaves a topic out, and ${SKIPPING}`,
   }
@@ -248,29 +251,32 @@ function needOfTopics(
 
 function chosenPartitions(source: Source, isWanted: (topic: string) => boolean): PartitionPath[] {
   const where = source.paths.join(', ')
-  const own = source.topics?.names.find(isKafkasOwn)
+  const own = source.topics?.names.find(isKafkaInternalTopic)
   if (own !== undefined) {
     throw new InvalidArgumentError(`${own} is an internal topic, which only Kafka writes`, {
       hint: 'the offsets of groups are restored with the topics that they read',
     })
   }
   const all = [...new Map(source.partitions().map((each) => [each.dir, each])).values()].filter(
-    ({ topic }) => !isKafkasOwn(topic),
+    ({ topic }) => !isKafkaInternalTopic(topic),
   )
   for (const topic of source.topics?.names ?? []) requireChosen({ topic }, all, where)
   const chosen = all.filter(({ topic }) => isWanted(topic)).sort(byTopicAndNumber)
   if (chosen.length === 0) throw new InvalidArgumentError(`${where} has no topic to restore`)
   for (const [index, each] of chosen.entries()) {
     if (each.partition < 0) {
-      throw new InvalidArgumentError(`${each.shown} is not named like a partition`, {
+      throw new InvalidArgumentError(`${each.displayPath} is not named like a partition`, {
         hint: 'the topic and the partition are taken from the name, such as orders-0',
       })
     }
     const next = chosen[index + 1]
     if (next?.topic === each.topic && next.partition === each.partition) {
-      throw new InvalidArgumentError(`${each.shown} and ${next.shown} are the same partition`, {
-        hint: 'name one of them, or the log directories of the brokers',
-      })
+      throw new InvalidArgumentError(
+        `${each.displayPath} and ${next.displayPath} are the same partition`,
+        {
+          hint: 'name one of them, or the log directories of the brokers',
+        },
+      )
     }
   }
   return chosen.map(withTopicId)
@@ -280,20 +286,20 @@ function onlyTopicId(partitions: readonly PartitionPath[]): string | undefined {
   const byId = Map.groupBy(partitions, ({ fs, dir }) => topicIdIn(fs, dir))
   const [first, second] = [...byId].filter(([id]) => id !== undefined)
   if (first === undefined || second === undefined) return first?.[0]
-  const [a, b] = [first, second].map(([, own]) => own[0]?.shown)
+  const [a, b] = [first, second].map(([, own]) => own[0]?.displayPath)
   throw new InvalidArgumentError(`${a} and ${b} belong to different topics of the same name`, {
     hint: 'name the partition directories of one of them',
   })
 }
 
-function checkNames(topics: readonly SourceTopic[], { renames }: TopicSelection): void {
+function checkNames(topics: readonly SourceTopic[], { renames }: RestoreTopicSelection): void {
   const unused = [...renames.keys()].find((old) => !topics.some(({ name }) => name === old))
   if (unused !== undefined)
     throw new InvalidArgumentError(
       `--rename names ${unused}, which is not among the topics to restore`,
     )
   for (const [name, own] of Map.groupBy(topics, ({ targetName }) => targetName)) {
-    if (!isValidTopicName(name) || isKafkasOwn(name))
+    if (!isValidTopicName(name) || isKafkaInternalTopic(name))
       throw new InvalidArgumentError(`a restored topic cannot have the name "${name}"`)
     if (own.length > 1)
       throw new InvalidArgumentError(

@@ -7,12 +7,12 @@
 import type { Cluster } from '../../../client/cluster.ts'
 import { listOffsets, LOG_END, LOG_START } from '../../../client/list-offsets.ts'
 import { configsIfDescribed } from '../../../client/topic-admin.ts'
-import { areLevel } from '../../../sources/locate/replicas.ts'
+import { haveSameEnd } from '../../../sources/locate/replicas.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import { readTopics } from '../summary/partitions.ts'
 import { hasMarker } from './left-configs.ts'
-import type { TopicSelection } from './source-topics.ts'
+import type { RestoreTopicSelection } from './source-topics.ts'
 
 /**
  * Returns the source with those of its deleted topics included that `--rename` names, or whose
@@ -21,7 +21,7 @@ import type { TopicSelection } from './source-topics.ts'
 export async function withDeletedTopics(
   cluster: Cluster,
   source: Source,
-  { renames }: TopicSelection,
+  { renames }: RestoreTopicSelection,
 ): Promise<Source> {
   if (source.topics !== undefined) return source
   const deleted = new Set(
@@ -56,7 +56,7 @@ export function fullerReplicas(source: Source): ReadonlyMap<string, readonly Par
       const fuller = replicas.filter(
         (each) =>
           each.path.hasLog &&
-          areLevel(each, best) &&
+          haveSameEnd(each, best) &&
           (each.logStartOffset < best.keptStartOffset || each.bytes > best.bytes),
       )
       return [[best.path.dir, fuller.map(({ path }) => path)]]

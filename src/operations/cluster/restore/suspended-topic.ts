@@ -1,8 +1,8 @@
 import {
   hasPolicy,
   isSameConfig,
-  POLICY,
-  RETENTION,
+  CLEANUP_POLICY,
+  RETENTION_CONFIGS,
 } from '../../../internal-topics/placement/destination-configs.ts'
 import { unlessRefused } from '../../../client/refusal.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
@@ -42,7 +42,7 @@ export class SuspendedTopic {
 
   /** Writes the restore journal, before anything is changed. */
   begin(): TopicNote[] {
-    const error = this.#hasRecordsToSend ? this.#record(false) : undefined
+    const error = this.#hasRecordsToSend ? this.#writeJournal(false) : undefined
     if (error === undefined) return []
     const pairs = Object.entries(this.configs.replaced).flatMap(([name, { was }]) =>
       typeof was === 'string' ? `${name}=${was}` : [],
@@ -63,7 +63,7 @@ export class SuspendedTopic {
   /** Creates or changes the topic. Throws as {@link riskNotes}. */
   async suspend(): Promise<TopicNote[]> {
     const { target } = this.plan
-    const { during, after, replaced, notes: told } = this.configs
+    const { during, after, replaced, notes: plannedNotes } = this.configs
     const before = target.configs.own
     await (target.existed ? target.alter(during) : target.create(during))
     const { own, effective } = target.configs
@@ -73,7 +73,7 @@ export class SuspendedTopic {
     )
     this.configs = { ...this.configs, replaced: Object.fromEntries(clamped) }
     if (!this.#hasRecordsToSend) return []
-    this.#record(false)
+    this.#writeJournal(false)
     // Whether the ACLs let the user change a new topic can be asked only now.
     if (!target.existed) await target.accepted(during, after)
     const risks = riskNotes(effective, this.plan, (name) =>
@@ -86,7 +86,7 @@ export class SuspendedTopic {
         `the cluster does not describe the configs of ${topics}, so it is not known whether it has applied them`,
     }
     return [
-      ...risks.filter(({ text }) => !told.some((each) => each.text('') === text(''))),
+      ...risks.filter(({ text }) => !plannedNotes.some((each) => each.text('') === text(''))),
       ...(target.isDescribed ? [] : [unchecked]),
     ]
   }
@@ -103,11 +103,13 @@ export class SuspendedTopic {
       await target.alter(configs)
     }
     // Some services never switch the policy back, and retention would then delete what compaction was to keep.
-    await moveTo(withValuesOf(during, after, [POLICY]))
+    await moveTo(withValuesOf(during, after, [CLEANUP_POLICY]))
     const staysUncompacted =
       hasPolicy(after, 'compact') && !hasPolicy(target.configs.effective, 'compact')
     await moveTo(
-      staysUncompacted ? withValuesOf(after, target.asked, [POLICY, ...RETENTION]) : after,
+      staysUncompacted
+        ? withValuesOf(after, target.asked, [CLEANUP_POLICY, ...RETENTION_CONFIGS])
+        : after,
     )
 
     const { own, effective } = target.configs
@@ -119,7 +121,7 @@ export class SuspendedTopic {
     const remaining = Object.entries(replaced).filter(([name, { value }]) => own[name] === value)
     const isFinished = !differing.some((name) => name in configChanges(during, after))
     this.configs = { ...this.configs, replaced: Object.fromEntries(remaining) }
-    if (this.#hasRecordsToSend || target.earlier !== undefined) this.#record(isFinished)
+    if (this.#hasRecordsToSend || target.earlier !== undefined) this.#writeJournal(isFinished)
     this.configs = {
       ...this.configs,
       after: withValuesOf(after, own, differing),
@@ -136,7 +138,7 @@ export class SuspendedTopic {
         `${name} of ${topics} is ${effective[name] ?? 'not set'} instead of ${after[name] ?? 'the default'}${ownLimit(name)}`,
       reason:
         reasons.get(name) ??
-        (staysUncompacted && RETENTION.includes(name)
+        (staysUncompacted && RETENTION_CONFIGS.includes(name)
           ? 'it would delete the latest values of keys'
           : 'the cluster does not show what it has accepted'),
     }))
@@ -156,7 +158,7 @@ export class SuspendedTopic {
     if (await unlessRefused(target.validate(changed).then(() => true))) this.configs = planned
   }
 
-  #record(isFinished: boolean): Error | undefined {
+  #writeJournal(isFinished: boolean): Error | undefined {
     const { target } = this.plan
     const { source, partitions } =
       (this.#hasRecordsToSend ? undefined : target.earlier) ?? sentRecords(this.plan)

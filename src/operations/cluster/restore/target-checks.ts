@@ -15,10 +15,12 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
   const isRepeated = topics.some(hasEqual)
   for (const topic of topics) {
     const { target, partitions } = topic
-    const isOurs = partitions.some(({ records }) => records > 0) ? hasEqual(topic) : isRepeated
+    const wasRestoredBefore = partitions.some(({ records }) => records > 0)
+      ? hasEqual(topic)
+      : isRepeated
     // A topic that is fully restored may have later records, because applications write to it
     // afterwards.
-    const mayBeLonger = isOurs && !endsAtTime && !partitions.some(isIncomplete)
+    const mayBeLonger = wasRestoredBefore && !endsAtTime && !partitions.some(isIncomplete)
     for (const {
       partition,
       baseOffset,
@@ -30,9 +32,9 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
     } of partitions) {
       const name = `${target.name}-${partition}`
       if (hasLaterRecords && !mayBeLonger)
-        throw target.hasOtherRecords(partition, baseOffset + BigInt(records))
+        throw target.otherRecordsError(partition, baseOffset + BigInt(records))
       if (equal < recordsBefore && !target.isCompacted) {
-        throw target.unfit(
+        throw target.unfitError(
           `${name} has lost ${recordsBefore - equal} of its records, which cannot be put between the others`,
         )
       }
@@ -42,7 +44,7 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
         log.recordsBelow(baseOffset) > 0 &&
         log.endOffset > baseOffset
       ) {
-        throw target.unfit(
+        throw target.unfitError(
           `the source has copied the restored records of ${name} too, from offset ${baseOffset} on`,
         )
       }

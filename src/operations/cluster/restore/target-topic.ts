@@ -2,7 +2,7 @@ import { SCHEMAS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { type Cluster, reworded } from '../../../client/cluster.ts'
 import { HIGH_WATERMARK, listOffsets, LOG_END, LOG_START } from '../../../client/list-offsets.ts'
-import { nameOf } from '../../../client/place.ts'
+import { nameOfPartition } from '../../../client/place.ts'
 import { refusal } from '../../../client/refusal.ts'
 import {
   alterTopicConfigs,
@@ -11,7 +11,7 @@ import {
   type CreatedTopic,
   createTopic,
   describeTopicConfigs,
-  type TopicConfigs,
+  type DescribedTopicConfigs,
 } from '../../../client/topic-admin.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../../base/errors.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
@@ -21,9 +21,9 @@ import {
   configChanges,
   type Objection,
   objectionTo,
-  without,
+  withoutConfigs,
 } from '../accepted-configs.ts'
-import { Journal, type JournalEntry } from './journal.ts'
+import { RestoreJournal, type RestoreJournalEntry } from './journal.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { TargetCluster } from './target-cluster.ts'
 import type { OnPlanNote } from './plan-notes.ts'
@@ -35,7 +35,7 @@ export interface TargetOptions {
   readonly onNote: OnPlanNote
 }
 
-export interface LogRange {
+export interface TargetLogRange {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
 }
@@ -57,19 +57,19 @@ export class TargetTopic {
   replicationFactor: number | undefined
   /** Whether the cluster can change the configs of an existing topic. */
   readonly canAlter: boolean
-  readonly journal: Journal
+  readonly journal: RestoreJournal
   /**
    * The entry of the restore journal (operations/cluster/restore/journal.ts) before this run;
    * undefined if there was none.
    */
-  readonly earlier: JournalEntry | undefined
+  readonly earlier: RestoreJournalEntry | undefined
   /** The topic's id; undefined while the topic does not exist. */
   topicId: string | undefined
   /**
    * The configs as the cluster last described them. Before the topic exists, they are the brokers'
    * defaults as far as those are known.
    */
-  configs: TopicConfigs = { effective: {}, own: {} }
+  configs: DescribedTopicConfigs = { effective: {}, own: {} }
   /**
    * Whether the cluster describes the configs. If not, {@link configs} has only the values that
    * were requested.
@@ -101,12 +101,12 @@ export class TargetTopic {
     this.name = name
     this.existed = existing !== undefined
     this.topicId = existing && (existing.topicId ?? ZERO_UUID)
-    this.journal = new Journal(shared.clusterId, name)
+    this.journal = new RestoreJournal(shared.clusterId, name)
     this.earlier = this.topicId === undefined ? undefined : this.journal.read(this.topicId)
     const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
     this.partitionCount = existing?.partitions.length ?? needed
     if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
-      throw this.unfit(
+      throw this.unfitError(
         `the number of partitions of ${name} is ${this.partitionCount} in the cluster and ${needed} in the source`,
         this.partitionCount < needed
           ? `give it ${needed} partitions with kafka-topics.sh --alter, or `
@@ -169,21 +169,25 @@ export class TargetTopic {
    * @param transactionAt the offset of the source's batch at that place, if the batch is
    * transactional
    */
-  hasOtherRecords(partition: number, offset: bigint, transactionAt?: bigint): InvalidArgumentError {
+  otherRecordsError(
+    partition: number,
+    offset: bigint,
+    transactionAt?: bigint,
+  ): InvalidArgumentError {
     const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
-    if (transactionAt === undefined) return this.unfit(fact)
+    if (transactionAt === undefined) return this.unfitError(fact)
     const sent = this.earlier?.partitions.find((each) => each.partition === partition)
     const hasPassed =
       sent !== undefined &&
       offset < BigInt(sent.endOffset) &&
       transactionAt < BigInt(sent.sourceEndOffset)
-    return this.unfit(
+    return this.unfitError(
       `${fact}: an earlier restore ${hasPassed ? 'has' : 'may have'} sent the records behind the transaction at offset ${transactionAt} of the source, which had not ended then, and its records cannot be put before them`,
     )
   }
 
   /** The error for a topic that cannot take the records of the source. */
-  unfit(reason: string, remedy = ''): InvalidArgumentError {
+  unfitError(reason: string, remedy = ''): InvalidArgumentError {
     const { name } = this.#source
     const ofIds =
       name === SCHEMAS_TOPIC
@@ -195,7 +199,11 @@ export class TargetTopic {
   }
 
   /** The error for a config with which the records cannot arrive. */
-  cannotSuspend(config: string, effect: string, reason: string | undefined): BrokerRefusedError {
+  cannotSuspendError(
+    config: string,
+    effect: string,
+    reason: string | undefined,
+  ): BrokerRefusedError {
     const { name } = this.#source
     const message = `no record was sent, because ${effect} of ${this.name}`
     const remedy = this.existed
@@ -210,7 +218,7 @@ export class TargetTopic {
    * Returns the error for a retention limit that cannot be turned off, and that would delete the
    * oldest records at once.
    */
-  cannotKeep(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
+  cannotKeepError(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
     const message = `no record was sent, because ${name}=${limit} would delete the oldest records of ${this.name} at once`
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
       hint: `give --config the highest ${name} that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config ${name}=${limit} restores them anyway`,
@@ -255,7 +263,7 @@ export class TargetTopic {
     const { cluster, name } = this
     await this.#create(configs, this.partitionCount)
     this.topicId = (await cluster.retrying(() => cluster.currentLeadersOf(name))).topicId
-    this.#nowHas(configs, await configsIfDescribed(cluster, name))
+    this.#updateConfigs(configs, await configsIfDescribed(cluster, name))
   }
 
   /** Changes the topic's own configs to `to`, and waits until the leaders have applied them. */
@@ -264,7 +272,7 @@ export class TargetTopic {
     const changes = configChanges(this.asked, to)
     if (Object.keys(changes).length === 0) return
     await alterTopicConfigs(cluster, name, changes)
-    this.#nowHas(
+    this.#updateConfigs(
       to,
       isDescribed ? await awaitTopicConfigs(cluster, name, configs, changes) : undefined,
     )
@@ -274,11 +282,11 @@ export class TargetTopic {
    * Lists the offset range in the cluster of each of the source's partitions, in their order. It
    * waits for records that are still being replicated.
    */
-  ranges(): Promise<LogRange[]> {
+  ranges(): Promise<TargetLogRange[]> {
     const places = this.#source.partitions.map(({ partition }) => ({ topic: this.name, partition }))
     return this.cluster.retrying(async () => {
       const listed = await listOffsets(this.cluster, places, [LOG_START, LOG_END, HIGH_WATERMARK])
-      return places.map(nameOf).map((name) => {
+      return places.map(nameOfPartition).map((name) => {
         const at = listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
         if (typeof at !== 'function') throw at
         const logEndOffset = at(HIGH_WATERMARK).offset
@@ -289,10 +297,10 @@ export class TargetTopic {
     })
   }
 
-  #nowHas(asked: ConfigProperties, described: TopicConfigs | undefined): void {
+  #updateConfigs(asked: ConfigProperties, described: DescribedTopicConfigs | undefined): void {
     this.asked = asked
     this.isDescribed = described !== undefined
-    const defaults = without(this.configs.effective, Object.keys(this.configs.own))
+    const defaults = withoutConfigs(this.configs.effective, Object.keys(this.configs.own))
     this.configs = described ?? { own: asked, effective: { ...defaults, ...asked } }
     this.#validations.clear()
   }
@@ -354,7 +362,7 @@ export class TargetTopic {
 
   #learnDefaults({ replicationFactor, effective }: CreatedTopic, asked: ConfigProperties): void {
     this.replicationFactor ??= replicationFactor ?? undefined
-    const defaults = { ...without(effective, Object.keys(asked)), ...this.configs.effective }
+    const defaults = { ...withoutConfigs(effective, Object.keys(asked)), ...this.configs.effective }
     this.configs = { effective: defaults, own: {} }
   }
 }

@@ -6,8 +6,8 @@
 import { MAX_INT32, MAX_INT64 } from '../../../base/bytes/limits.ts'
 import {
   hasPolicy,
-  POLICY,
-  RETENTION,
+  CLEANUP_POLICY,
+  RETENTION_CONFIGS,
 } from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import { SIZE_LIMITS } from '../batch-size.ts'
@@ -59,7 +59,7 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
     ]),
     // A topic that was made compacted later may have records without a key, which it would not take now.
     ...(needs.hasNullKeys
-      ? [[POLICY, 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
+      ? [[CLEANUP_POLICY, 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
       : []),
   ]
 }
@@ -79,7 +79,7 @@ export function obstacleIn(
   if (values['message.timestamp.type'] === 'LogAppendTime')
     return ['message.timestamp.type', 'replaces the timestamps']
   if (needs.hasNullKeys && hasPolicy(values, 'compact'))
-    return [POLICY, 'rejects the records without a key']
+    return [CLEANUP_POLICY, 'rejects the records without a key']
   const limit = AGE_LIMITS.find((name) => Number(values[name]) < needs.ageMs)
   if (limit !== undefined) return [limit, 'rejects the oldest records']
   if (Number(values['message.timestamp.after.max.ms']) < needs.aheadMs)
@@ -96,7 +96,7 @@ export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): 
   // The size limit is not checked if the broker recompresses the records, because their final size
   // is unknown.
   const bytes = type !== 'uncompressed' && recompresses(type, needs) ? 0 : needs.partitionBytes
-  return (hasPolicy(values, 'delete') ? RETENTION : []).filter((name) => {
+  return (hasPolicy(values, 'delete') ? RETENTION_CONFIGS : []).filter((name) => {
     const limit = Number(values[name])
     return limit >= 0 && limit < (name === 'retention.ms' ? needs.ageMs : bytes)
   })
@@ -111,9 +111,9 @@ export function risksIn(
   needs: TopicNeeds,
 ): Map<string, TopicNote['text']> {
   const risks = new Map<string, TopicNote['text']>()
-  const shown = (name: string): string =>
+  const configText = (name: string): string =>
     values[name] === undefined ? `the default ${name}` : `${name}=${values[name]}`
-  for (const name of hasPolicy(values, 'delete') ? RETENTION : []) {
+  for (const name of hasPolicy(values, 'delete') ? RETENTION_CONFIGS : []) {
     const limit = Number(values[name] ?? 0)
     if (limit < 0 || limit >= CLAMPED_MS) continue
     const effect =
@@ -125,7 +125,7 @@ export function risksIn(
     risks.set(
       name,
       (topics) =>
-        `${shown(name)} ${effect} in ${topics}; give --config the highest value that the cluster allows. Retention cannot be turned off`,
+        `${configText(name)} ${effect} in ${topics}; give --config the highest value that the cluster allows. Retention cannot be turned off`,
     )
   }
   if (mayCompact(values))
@@ -138,13 +138,13 @@ export function risksIn(
     risks.set(
       name,
       (topics) =>
-        `batches above ${shown(name)} are split for ${topics}, and a single larger record ends the restore. The limit cannot be lifted`,
+        `batches above ${configText(name)} are split for ${topics}, and a single larger record ends the restore. The limit cannot be lifted`,
     )
   if (recompresses(values['compression.type'] ?? 'producer', needs))
     risks.set(
       'compression.type',
       (topics) =>
-        `the records of ${topics} are stored with ${shown('compression.type')}. Their own codec cannot be kept`,
+        `the records of ${topics} are stored with ${configText('compression.type')}. Their own codec cannot be kept`,
     )
   return risks
 }

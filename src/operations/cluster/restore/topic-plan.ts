@@ -5,15 +5,15 @@
  */
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
-import type { RecordSource } from '../../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../../sources/read/record-source.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
-import { compareRecords, type Comparison } from './compare.ts'
-import { type ConfigPlan, planConfigs, retentionAdvice } from './configs.ts'
+import { compareRecords, type RecordComparison } from './compare.ts'
+import { type ConfigPlan, planRestoreConfigs, retentionAdvice } from './configs.ts'
 import { countExpiring } from './expiring.ts'
 import type { RestoredPartition, RestoredTopic } from './result.ts'
 import { type OnRead, SourceLog, type SourceLogOptions } from './source-log.ts'
 import type { SourceTopic } from './source-topics.ts'
-import type { LogRange, TargetTopic } from './target-topic.ts'
+import type { TargetLogRange, TargetTopic } from './target-topic.ts'
 import { TopicNeeds } from './topic-needs.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
@@ -60,7 +60,7 @@ export interface TopicPlanOptions {
   readonly onNote: OnPlanNote
 }
 
-type ComparedPlan = PartitionPlan & Comparison
+type ComparedPlan = PartitionPlan & RecordComparison
 
 const EMPTY = { logStartOffset: 0n, logEndOffset: 0n }
 
@@ -105,7 +105,7 @@ export async function planTopic(
       const other = await planFrom(replica)
       if (other.differsAt !== undefined || other.equal <= plan.equal) continue
       options.onNote(
-        `the restore of ${path.name} began with all records of ${replica.shown} and continues with them, although other replicas have removed some`,
+        `the restore of ${path.name} began with all records of ${replica.displayPath} and continues with them, although other replicas have removed some`,
         {
           name: path.name,
           ofSeveral: (names) =>
@@ -116,10 +116,10 @@ export async function planTopic(
       break
     }
     if (plan.differsAt !== undefined)
-      throw target.hasOtherRecords(partition, plan.differsAt, plan.transactionAt)
+      throw target.otherRecordsError(partition, plan.differsAt, plan.transactionAt)
     partitions.push(plan)
   }
-  const configs = await planConfigs({
+  const configs = await planRestoreConfigs({
     source,
     target,
     needs,
@@ -154,8 +154,8 @@ export function turnsRetentionOn(plan: TopicPlan): boolean {
 
 async function planPartition(
   path: PartitionPath,
-  reader: RecordSource | undefined,
-  { logStartOffset: baseOffset, logEndOffset }: LogRange,
+  reader: PartitionSource | undefined,
+  { logStartOffset: baseOffset, logEndOffset }: TargetLogRange,
   options: SourceLogOptions,
 ): Promise<ComparedPlan> {
   const log = await SourceLog.read(path, options)

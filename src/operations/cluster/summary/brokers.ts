@@ -1,10 +1,10 @@
-import { type ClusterOptions, reworded, withCluster } from '../../../client/cluster.ts'
-import { nameOf } from '../../../client/place.ts'
+import { type ClusterClientOptions, reworded, withCluster } from '../../../client/cluster.ts'
+import { nameOfPartition } from '../../../client/place.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
 import { type BrokerSummary, replicasOn, sumByBroker } from '../../summary/replica-sizes.ts'
-import { assignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
+import { replicaAssignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
 import { readTopics } from './partitions.ts'
 
 /**
@@ -12,13 +12,13 @@ import { readTopics } from './partitions.ts'
  * directory that is missing from the sums is reported as an error.
  */
 export function brokersOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   options: SummaryOptions & TopicChoice,
 ): Promise<readonly BrokerSummary[]> {
   return withCluster(connection, async (cluster) => {
     const metadata = await readTopics(cluster)
     const { brokers: running, topics } = metadata
-    const all = topics.flatMap(assignmentsOf)
+    const all = topics.flatMap(replicaAssignmentsOf)
     requireChosen(options, all, connection.bootstrap)
     const assignments = all.filter((each) => isChosen(options, each))
     const ids = [...running.map(({ nodeId }) => nodeId), ...all.flatMap((each) => each.replicas)]
@@ -32,7 +32,7 @@ export function brokersOfCluster(
     const names = new Set(topics.map(({ name }) => name))
     // A broker reports all its replicas, whatever the ACLs of their topics say.
     const hidden = sized.flatMap(replicasOn).filter(({ topic }) => !names.has(topic))
-    const leaderless = assignments.filter(({ leader }) => leader < 0).map(nameOf)
+    const leaderless = assignments.filter(({ leader }) => leader < 0).map(nameOfPartition)
     const notes = omissions.filter(({ cause }) => cause === undefined).map(({ text }) => text)
     if (leaderless.length > 0) notes.push(`no broker leads ${namesText(leaderless)}`)
     if (hidden.length > 0) {

@@ -1,7 +1,7 @@
 import { BrokerUnreachableError } from '../../../base/errors.ts'
 import type { ClusterMetadata } from '../../summary/metadata.ts'
 import { parseHostPort } from '../../../base/text/host-port.ts'
-import { type ClusterOptions, reworded } from '../../../client/cluster.ts'
+import { type ClusterClientOptions, reworded } from '../../../client/cluster.ts'
 import { MetadataObserver } from '../../../client/metadata-observer.ts'
 import { protocolMismatch } from '../../../client/protocol-mismatch.ts'
 import { resolveSettings } from '../../../client/resolve-settings.ts'
@@ -10,7 +10,9 @@ import { resolveSettings } from '../../../client/resolve-settings.ts'
  * Reads the metadata log of a running cluster up to its last committed record.
  * @param options.bootstrap the addresses of controllers, not of brokers
  */
-export async function metadataOfControllers(options: ClusterOptions): Promise<ClusterMetadata> {
+export async function metadataOfControllers(
+  options: ClusterClientOptions,
+): Promise<ClusterMetadata> {
   const controllers = options.bootstrap.split(',').map(parseHostPort)
   const settings = await resolveSettings(options)
   let observer: MetadataObserver

@@ -16,10 +16,10 @@ import {
   SHARE_GROUP_DESCRIBE,
   STREAMS_GROUP_DESCRIBE,
 } from './exchanges.ts'
-import type { Place } from '../../../client/place.ts'
+import type { PartitionId } from '../../../client/place.ts'
 
 /** A group, and the broker that coordinates it. */
-export interface GroupAt {
+export interface LocatedGroup {
   readonly groupId: string
   readonly type: ReplayedGroup['type']
   readonly coordinator: number
@@ -30,12 +30,12 @@ export interface GroupDescription extends Pick<
   'state' | 'protocolType' | 'assignor'
 > {
   readonly members: readonly (Omit<GroupMember, 'partitions'> & {
-    readonly assigned: readonly Place[]
+    readonly assigned: readonly PartitionId[]
   })[]
 }
 
 /** A committed offset, or the start offset of a share group. */
-export interface Position extends Place {
+export interface GroupPartitionPosition extends PartitionId {
   readonly offset: bigint
   readonly leaderEpoch: number
   readonly metadata: string
@@ -50,7 +50,7 @@ export interface Position extends Place {
  * Returns the only entry of a response. Throws BrokerRefusedError if it is missing or has an error
  * code.
  */
-function only<T extends { readonly errorCode?: number | undefined }>(
+function onlyEntry<T extends { readonly errorCode?: number | undefined }>(
   groups: readonly T[],
   groupId: string,
 ): T {
@@ -61,13 +61,13 @@ function only<T extends { readonly errorCode?: number | undefined }>(
   throw refusal(errorName(code), `the coordinator does not describe the group ${groupId}`)
 }
 
-const placesIn = (topic: string, partitions: readonly number[]): Place[] =>
+const placesIn = (topic: string, partitions: readonly number[]): PartitionId[] =>
   partitions.map((partition) => ({ topic, partition }))
 
 /** Reads the state and members of a group. Each type of group has a request of its own. */
 export async function describeGroup(
   cluster: Cluster,
-  { groupId, type, coordinator }: GroupAt,
+  { groupId, type, coordinator }: LocatedGroup,
 ): Promise<GroupDescription> {
   const request = { groupIds: [groupId], includeAuthorizedOperations: false }
   if (type === 'Classic') {
@@ -75,8 +75,8 @@ export async function describeGroup(
       ...request,
       groups: [groupId],
     })
-    const { groupState, protocolType, protocolData, members } = only(groups, groupId)
-    const assignedBy = (bytes: Buffer): Place[] => {
+    const { groupState, protocolType, protocolData, members } = onlyEntry(groups, groupId)
+    const assignedBy = (bytes: Buffer): PartitionId[] => {
       const assignment =
         protocolType === 'consumer'
           ? embeddedMessage(CONSUMER_PROTOCOL_ASSIGNMENT, bytes)
@@ -99,7 +99,7 @@ export async function describeGroup(
       ...request,
       includeTopologyDescription: false,
     })
-    const { groupState, assignorName = null, topology, members } = only(groups, groupId)
+    const { groupState, assignorName = null, topology, members } = onlyEntry(groups, groupId)
     const sourcesOf = (id: string): readonly string[] => {
       const { sourceTopics = [], repartitionSourceTopics = [] } =
         topology?.subtopologies?.find(({ subtopologyId }) => subtopologyId === id) ?? {}
@@ -121,8 +121,11 @@ export async function describeGroup(
   }
   const { groupState, assignorName, members } =
     type === 'Share'
-      ? only((await cluster.send(coordinator, SHARE_GROUP_DESCRIBE, request)).groups, groupId)
-      : only((await cluster.send(coordinator, CONSUMER_GROUP_DESCRIBE, request)).groups, groupId)
+      ? onlyEntry((await cluster.send(coordinator, SHARE_GROUP_DESCRIBE, request)).groups, groupId)
+      : onlyEntry(
+          (await cluster.send(coordinator, CONSUMER_GROUP_DESCRIBE, request)).groups,
+          groupId,
+        )
   return {
     state: groupState,
     protocolType: type.toLowerCase(),
@@ -143,7 +146,7 @@ function memberOf(
     readonly groupInstanceId?: string | null | undefined
     readonly instanceId?: string | null | undefined
   },
-  assigned: readonly Place[],
+  assigned: readonly PartitionId[],
 ): GroupDescription['members'][number] {
   const { memberId, instanceId = null, groupInstanceId = instanceId, clientId, clientHost } = member
   return { memberId, groupInstanceId, clientId, clientHost, assigned }
@@ -151,20 +154,20 @@ function memberOf(
 
 export async function readPositions(
   cluster: Cluster,
-  { groupId, type, coordinator }: GroupAt,
-): Promise<Position[]> {
+  { groupId, type, coordinator }: LocatedGroup,
+): Promise<GroupPartitionPosition[]> {
   if (type === 'Share') {
     const { groups } = await cluster.send(coordinator, DESCRIBE_SHARE_GROUP_OFFSETS, {
       groups: [{ groupId, topics: null }],
     })
-    return only(groups, groupId).topics.flatMap(({ topicName: topic, partitions }) =>
+    return onlyEntry(groups, groupId).topics.flatMap(({ topicName: topic, partitions }) =>
       partitions.map((each) => {
         const {
           partitionIndex: partition,
           startOffset: offset,
           leaderEpoch,
           lag = -1n,
-        } = only([each], groupId)
+        } = onlyEntry([each], groupId)
         return { topic, partition, offset, leaderEpoch, metadata: '', lag: lag < 0n ? null : lag }
       }),
     )
@@ -176,14 +179,14 @@ export async function readPositions(
     requireStable: false,
   })
   if (response.errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return []
-  return only([response], groupId).topics.flatMap(({ name: topic, partitions }) =>
+  return onlyEntry([response], groupId).topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap((each) => {
       const {
         partitionIndex: partition,
         committedOffset: offset,
         committedLeaderEpoch = -1,
         metadata,
-      } = only([each], groupId)
+      } = onlyEntry([each], groupId)
       return offset < 0n
         ? []
         : { topic, partition, offset, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '' }

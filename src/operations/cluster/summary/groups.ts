@@ -2,15 +2,19 @@ import { KafkatsError } from '../../../base/errors.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
 import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'
-import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
-import { type ListedGroup, listGroups, offlineCoordinators } from '../../../client/group-listing.ts'
+import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
+import {
+  type GroupWithCoordinator,
+  listClusterGroups,
+  offlineCoordinators,
+} from '../../../client/group-listing.ts'
 import { clusterError } from '../../../client/refusal.ts'
 import { findCoordinator } from '../../../client/group-coordinator.ts'
 import {
   describeGroup,
-  type GroupAt,
+  type LocatedGroup,
   type GroupDescription,
-  type Position,
+  type GroupPartitionPosition,
   readPositions,
 } from './group-descriptions.ts'
 import {
@@ -20,12 +24,13 @@ import {
   listOffsets,
   LOG_START,
 } from '../../../client/list-offsets.ts'
-import { nameOf, type Place } from '../../../client/place.ts'
-import { placesOf, readTopics } from './partitions.ts'
+import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
+import { partitionIdsOf, readTopics } from './partitions.ts'
 
-const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
+const TYPES: readonly LocatedGroup['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
 
-export type ClusterGroup = GroupAt & GroupDescription & { readonly positions: readonly Position[] }
+export type ClusterGroup = LocatedGroup &
+  GroupDescription & { readonly positions: readonly GroupPartitionPosition[] }
 
 /**
  * Summarizes the groups of a running cluster that the user may see, with their lag against the
@@ -34,20 +39,22 @@ export type ClusterGroup = GroupAt & GroupDescription & { readonly positions: re
  * returned, so that the caller can name the existing ones.
  */
 export function groupsOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   { only, ...options }: SummaryOptions & { readonly only: readonly string[] | undefined },
 ): Promise<readonly GroupSummary[]> {
   return withCluster(connection, async (cluster) => {
-    const wanted = await readGroups(cluster, only ?? 'all')
+    const wanted = await readClusterGroups(cluster, only ?? 'all')
     const errors = [...wanted.unknown.values()]
     if (only !== undefined && errors[0] !== undefined) throw errors[0]
     const { groups } =
-      wanted.groups.length < new Set(only).size ? await readGroups(cluster, 'all') : wanted
+      wanted.groups.length < new Set(only).size ? await readClusterGroups(cluster, 'all') : wanted
     const { topics } = await readTopics(cluster)
     const read = new Set(
-      groups.flatMap((group) => [...group.positions, ...assignedTo(group)].map(nameOf)),
+      groups.flatMap((group) => [...group.positions, ...assignedTo(group)].map(nameOfPartition)),
     )
-    const places = topics.flatMap(placesOf).filter((place) => read.has(nameOf(place)))
+    const places = topics
+      .flatMap(partitionIdsOf)
+      .filter((place) => read.has(nameOfPartition(place)))
     const ends = await listOffsets(cluster, places, [LOG_START, LAST_STABLE, HIGH_WATERMARK])
     errors.push(...new Set([...ends.values()].filter((each) => each instanceof KafkatsError)))
     passErrors([...errors, ...offlineCoordinators(topics)], options)
@@ -66,12 +73,12 @@ export interface ClusterGroups {
 }
 
 /** Reads groups with their members and offsets. Throws the error of a broker that does not list its groups. */
-export async function readGroups(
+export async function readClusterGroups(
   cluster: Cluster,
   groupIds: readonly string[] | 'all',
 ): Promise<ClusterGroups> {
   const listing = await cluster.retrying(async () => {
-    const found = await listGroups(cluster)
+    const found = await listClusterGroups(cluster)
     if (found.failures[0] !== undefined) throw found.failures[0]
     return found
   })
@@ -92,7 +99,7 @@ export async function readGroups(
   return { groups: groups.filter((each) => each !== undefined), unknown }
 }
 
-function typed({ groupType, ...group }: ListedGroup): GroupAt {
+function typed({ groupType, ...group }: GroupWithCoordinator): LocatedGroup {
   const type = TYPES.find((each) => each.toLowerCase() === groupType.toLowerCase()) ?? 'Classic'
   return { ...group, type }
 }
@@ -105,14 +112,14 @@ function typed({ groupType, ...group }: ListedGroup): GroupAt {
 function findUnlisted(cluster: Cluster, groupId: string): Promise<ClusterGroup | undefined> {
   return cluster.retrying(async () => {
     const coordinator = await findCoordinator(cluster, groupId)
-    const group: GroupAt = { groupId, type: 'Classic', coordinator }
+    const group: LocatedGroup = { groupId, type: 'Classic', coordinator }
     const positions = await readPositions(cluster, group)
     if (positions.length === 0) return undefined
     return { ...group, ...(await describeGroup(cluster, group)), positions }
   })
 }
 
-function readGroup(cluster: Cluster, listed: GroupAt): Promise<ClusterGroup> {
+function readGroup(cluster: Cluster, listed: LocatedGroup): Promise<ClusterGroup> {
   let isFirst = true
   return cluster.retrying(async () => {
     const group = isFirst
@@ -127,7 +134,7 @@ function readGroup(cluster: Cluster, listed: GroupAt): Promise<ClusterGroup> {
   })
 }
 
-function assignedTo({ members }: GroupDescription): Place[] {
+function assignedTo({ members }: GroupDescription): PartitionId[] {
   return members.flatMap(({ assigned }) => assigned)
 }
 
@@ -136,12 +143,12 @@ function summaryOf(
   ends: ReadonlyMap<string, ListedOffsets | KafkatsError>,
 ): GroupSummary {
   const { groupId, type, state, protocolType, assignor, members, positions } = group
-  const committed = new Set(positions.map(nameOf))
+  const committed = new Set(positions.map(nameOfPartition))
   const uncommitted = (type === 'Share' ? [] : assignedTo(group))
-    .filter((place) => !committed.has(nameOf(place)) && ends.has(nameOf(place)))
+    .filter((place) => !committed.has(nameOfPartition(place)) && ends.has(nameOfPartition(place)))
     .map((place) => ({ ...place, offset: -1n, leaderEpoch: -1, metadata: '' }))
   const offsets = [...positions, ...uncommitted]
-    .map((position) => offsetOf(position, ends.get(nameOf(position))))
+    .map((position) => offsetOf(position, ends.get(nameOfPartition(position))))
     .sort(byTopicAndNumber)
 
   return {
@@ -152,7 +159,7 @@ function summaryOf(
     assignor,
     members: members.map(({ assigned, ...member }) => ({
       ...member,
-      partitions: assigned.map(nameOf),
+      partitions: assigned.map(nameOfPartition),
     })),
     lag: totalLag(offsets),
     offsets,
@@ -165,7 +172,7 @@ function summaryOf(
  * the cluster does not have
  */
 function offsetOf(
-  { lag: ofShare, ...position }: Position,
+  { lag: shareLag, ...position }: GroupPartitionPosition,
   end: ListedOffsets | KafkatsError | undefined,
 ): GroupOffset {
   const at = typeof end === 'function' ? end : undefined
@@ -174,7 +181,7 @@ function offsetOf(
   const lag = logEndOffset === null || offset < 0n ? null : logEndOffset - offset
   let problem: GroupOffset['problem'] = null
   if (end === undefined) problem = 'orphaned'
-  else if (offset < 0n) problem = ofShare === undefined ? 'uncommitted' : null
+  else if (offset < 0n) problem = shareLag === undefined ? 'uncommitted' : null
   else if (at !== undefined && offset < at(LOG_START).offset) problem = 'deleted-records'
   return {
     ...position,
@@ -182,7 +189,7 @@ function offsetOf(
     commitTimestamp: -1n,
     logEndOffset,
     lastStableOffset: at?.(LAST_STABLE).offset ?? null,
-    lag: ofShare === undefined ? lag : ofShare,
+    lag: shareLag === undefined ? lag : shareLag,
     problem,
     ...(lag !== null && lag < 0n && { isBeyondLogEnd: true }),
   }

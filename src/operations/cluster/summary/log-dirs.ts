@@ -8,9 +8,9 @@ import type { Cluster } from '../../../client/cluster.ts'
 import { refusal } from '../../../client/refusal.ts'
 import type { DescribeLogDirsResult } from '../../../protocol/messages/describe-log-dirs-response.ts'
 import type { TopicPartition } from '../../../storage/index.ts'
-import type { Obstacle } from '../../summary/omissions.ts'
+import type { MeasuringObstacle } from '../../summary/omissions.ts'
 import type {
-  Assignment,
+  ReplicaAssignment,
   SizedBroker,
   SizedLogDir,
   SizedReplica,
@@ -49,7 +49,7 @@ export class LogDirSizes {
   ) {
     this.#running = new Set(metadata.brokers.map(({ nodeId }) => nodeId))
     const holders = new Set(
-      metadata.topics.flatMap(assignmentsOf).flatMap(({ replicas }) => replicas),
+      metadata.topics.flatMap(replicaAssignmentsOf).flatMap(({ replicas }) => replicas),
     )
     this.of = memoized((id: number) =>
       describe(cluster, { id, isAssigned: holders.has(id) }, isWanted),
@@ -64,9 +64,9 @@ export class LogDirSizes {
     const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
     const reason = `there was no response within ${waitMs / 1000} s`
     const ask = async (id: number): Promise<SizedBroker> => {
-      if (!this.#running.has(id)) return without(id, DOWN)
+      if (!this.#running.has(id)) return brokerWithoutSizes(id, DOWN)
       const found = await Promise.race([this.of(id), late])
-      return found ?? without(id, { reason, cause: new BrokerUnreachableError(reason) })
+      return found ?? brokerWithoutSizes(id, { reason, cause: new BrokerUnreachableError(reason) })
     }
     try {
       return await Promise.all(Array.from(new Set(ids), ask))
@@ -76,13 +76,16 @@ export class LogDirSizes {
   }
 }
 
-export function assignmentsOf({ name: topic, partitions }: NamedTopic): readonly Assignment[] {
+export function replicaAssignmentsOf({
+  name: topic,
+  partitions,
+}: NamedTopic): readonly ReplicaAssignment[] {
   return partitions.map(({ partitionIndex: partition, replicaNodes, leaderId }) => {
     return { topic, partition, replicas: replicaNodes, leader: leaderId }
   })
 }
 
-const DOWN: Obstacle = {
+const DOWN: MeasuringObstacle = {
   reason: 'it is down or fenced',
   pluralReason: 'they are down or fenced',
   cause: refusal('BROKER_NOT_AVAILABLE', 'the cluster does not list the broker'),
@@ -102,14 +105,14 @@ async function describe(
     // lacks it at all of them.
     const isUnsupported = error.kafkaError === 'UNSUPPORTED_VERSION'
     const reason = isUnsupported ? 'no known version of DescribeLogDirs is served' : error.message
-    return without(id, { reason, cause: error })
+    return brokerWithoutSizes(id, { reason, cause: error })
   }
   const { errorCode = ERROR_CODES.NONE, results } = response
-  if (errorCode !== ERROR_CODES.NONE) return without(id, refused(errorName(errorCode)))
+  if (errorCode !== ERROR_CODES.NONE) return brokerWithoutSizes(id, refused(errorName(errorCode)))
   const missing = refusalIn(results, isAssigned)
   if (missing !== undefined) {
     const reason = `the response lists no ${missing}, so the user is probably not authorized`
-    return without(id, { ...refused('CLUSTER_AUTHORIZATION_FAILED'), reason })
+    return brokerWithoutSizes(id, { ...refused('CLUSTER_AUTHORIZATION_FAILED'), reason })
   }
   const remote = results.filter(isBucket).flatMap((each) => logDirOf(each, isWanted).replicas)
   const logDirs = results
@@ -164,7 +167,7 @@ function logDirOf(
   }
 }
 
-function refused(name: string): Obstacle {
+function refused(name: string): MeasuringObstacle {
   if (name === 'CLUSTER_AUTHORIZATION_FAILED') {
     const reason = 'the user is not authorized to describe the cluster'
     const hint = "the cluster's ACLs must allow the user to DESCRIBE the cluster"
@@ -174,6 +177,6 @@ function refused(name: string): Obstacle {
   return { reason, cause: refusal(name, reason) }
 }
 
-function without(id: number, obstacle: Obstacle): DescribedBroker {
+function brokerWithoutSizes(id: number, obstacle: MeasuringObstacle): DescribedBroker {
   return { id, logDirs: [], obstacles: [obstacle], remote: [] }
 }

@@ -2,11 +2,11 @@ import { byPartitionName } from '../../../client/by-partition-name.ts'
 import { isTopicFailure } from '../../../client/catalog.ts'
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../../base/errors.ts'
-import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../../internal-topics/internal-topics.ts'
 import type { MetadataParts, MetadataSummary } from '../../summary/metadata.ts'
 import type { Cursor } from '../../../protocol/messages/describe-topic-partitions-request.ts'
 import type { DescribeTopicPartitionsResponsePartition } from '../../../protocol/messages/describe-topic-partitions-response.ts'
-import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
 import {
   API_VERSIONS,
   API_VERSIONS_QUERY,
@@ -39,7 +39,7 @@ type Send = <Q, A extends object>(
   codeOf?: (response: A) => number | undefined,
 ) => Promise<A | undefined>
 
-function senderTo(cluster: Cluster, { onNote }: ClusterOptions): Send {
+function senderTo(cluster: Cluster, { onNote }: ClusterClientOptions): Send {
   return async (what, exchange, value, codeOf) => {
     try {
       return await cluster.retrying(async () => {
@@ -66,7 +66,7 @@ function senderTo(cluster: Cluster, { onNote }: ClusterOptions): Send {
  * DESCRIBE the cluster.
  */
 export function metadataOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   options: MetadataParts,
 ): Promise<MetadataSummary> {
   return withCluster(connection, async (cluster) => {
@@ -125,7 +125,7 @@ export function metadataOfCluster(
         }))
         .sort((a, b) => a.id - b.id),
       partitions: topics
-        .filter(({ name }) => options.internal || !isKafkasOwn(name))
+        .filter(({ name }) => options.internal || !isKafkaInternalTopic(name))
         .flatMap(({ name: topic, partitions }) =>
           partitions.map(
             ({ partitionIndex: partition, leaderId, leaderEpoch = -1, replicaNodes, isrNodes }) => {

@@ -1,7 +1,7 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
 import type { PartitionOffsets } from '../../summary/offsets.ts'
-import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
 import { partitionsOfTopic } from '../../../client/topic-partition.ts'
 import {
   HIGH_WATERMARK,
@@ -13,8 +13,8 @@ import {
   LOG_START,
   type OffsetTarget,
 } from '../../../client/list-offsets.ts'
-import { nameOf } from '../../../client/place.ts'
-import { placesOf, readTopics } from './partitions.ts'
+import { nameOfPartition } from '../../../client/place.ts'
+import { partitionIdsOf, readTopics } from './partitions.ts'
 
 /**
  * Lists the offsets of the chosen partitions of a running cluster. Returns each partition's name
@@ -22,14 +22,14 @@ import { placesOf, readTopics } from './partitions.ts'
  * @param timestamp a time whose offset is looked up too, as for a stored log
  */
 export function offsetsOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   { topic, partition }: TopicChoice,
   timestamp: bigint | undefined,
 ): Promise<readonly (readonly [name: string, offsets: PartitionOffsets | KafkatsError])[]> {
   return withCluster(connection, async (cluster) => {
     const places =
       topic === undefined
-        ? (await readTopics(cluster)).topics.flatMap(placesOf)
+        ? (await readTopics(cluster)).topics.flatMap(partitionIdsOf)
         : await partitionsOfTopic(cluster, topic, { partition })
     const time = timestamp === undefined ? undefined : { timestamp }
     // The offsets are listed from the lowest to the highest, so that they stay ordered while a log
@@ -40,7 +40,7 @@ export function offsetsOfCluster(
       places,
       time === undefined ? targets : [...targets, time],
     )
-    return places.map(nameOf).flatMap((name) => {
+    return places.map(nameOfPartition).flatMap((name) => {
       const found = listed.get(name)
       if (found === undefined) return []
       return [[name, found instanceof KafkatsError ? found : offsetsOf(found, time)] as const]

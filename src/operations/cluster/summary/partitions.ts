@@ -5,7 +5,7 @@ import type {
 } from '../../../protocol/messages/metadata-response.ts'
 import { readAllMetadata } from '../../../client/catalog.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import type { Place } from '../../../client/place.ts'
+import type { PartitionId } from '../../../client/place.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 
@@ -26,6 +26,6 @@ export async function readTopics(
   return { ...response, topics: topics.sort((a, b) => byTopic(a.name, b.name)) }
 }
 
-export function placesOf({ name, partitions }: NamedTopic): Place[] {
+export function partitionIdsOf({ name, partitions }: NamedTopic): PartitionId[] {
   return partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex }))
 }

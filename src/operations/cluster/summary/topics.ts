@@ -1,7 +1,7 @@
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import { performance } from '../../../base/platform/timers.ts'
-import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../../internal-topics/placement/tiering.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors } from '../../../sources/operation.ts'
@@ -13,17 +13,22 @@ import {
 } from '../../summary/topics.ts'
 import { BatchFetcher } from '../../../client/batch-fetcher.ts'
 import { readSettings, type TopicSetting } from '../../../client/catalog.ts'
-import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
 import { TopicFetcher } from '../../../client/topic-fetcher.ts'
 import { topicLeadersIn } from '../../../client/topic-leaders.ts'
-import { TopicPartition } from '../../../client/topic-partition.ts'
+import { ClusterPartition } from '../../../client/topic-partition.ts'
 import {
   replicasOn,
   type ReplicatedSize,
   type SizedReplica,
   sumByTopic,
 } from '../../summary/replica-sizes.ts'
-import { assignmentsOf, type DescribedBroker, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
+import {
+  replicaAssignmentsOf,
+  type DescribedBroker,
+  FOLLOWER_WAIT_MS,
+  LogDirSizes,
+} from './log-dirs.ts'
 import {
   HIGH_WATERMARK,
   type ListedOffsets,
@@ -33,8 +38,8 @@ import {
   type OffsetTarget,
   NEWEST,
 } from '../../../client/list-offsets.ts'
-import { nameOf } from '../../../client/place.ts'
-import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
+import { nameOfPartition } from '../../../client/place.ts'
+import { type NamedTopic, partitionIdsOf, readTopics } from './partitions.ts'
 import { clusterError, unlessRefused } from '../../../client/refusal.ts'
 
 /**
@@ -50,8 +55,8 @@ const CONFIGS_RETRY_MS = 3000
 const OLDEST: OffsetTarget = { timestamp: 0n, isOptional: true }
 
 /** A partition whose leader has answered. */
-interface Known {
-  readonly partition: TopicPartition
+interface PartitionWithOffsets {
+  readonly partition: ClusterPartition
   readonly at: ListedOffsets
 }
 
@@ -66,17 +71,17 @@ type Count = Pick<
  * from their offsets.
  */
 export function topicsOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   options: ListTopicsOptions & TopicChoice,
 ): Promise<{ readonly topics: readonly ListedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false } = options
   return withCluster(connection, async (cluster) => {
     const metadata = await readTopics(cluster)
     const all = metadata.topics
-    requireChosen(options, all.flatMap(placesOf), connection.bootstrap)
+    requireChosen(options, all.flatMap(partitionIdsOf), connection.bootstrap)
     const isAll = options.topics === undefined
-    const shown = all
-      .filter(({ name }) => options.topics?.has(name) ?? (internal || !isKafkasOwn(name)))
+    const chosenTopics = all
+      .filter(({ name }) => options.topics?.has(name) ?? (internal || !isKafkaInternalTopic(name)))
       .map((topic) => ({
         ...topic,
         leaders: topicLeadersIn(topic),
@@ -86,26 +91,26 @@ export function topicsOfCluster(
       }))
       .filter(({ partitions }) => isAll || partitions.length > 0)
     const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
-    const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
-    const names = shown.map(({ name }) => name)
-    const settings = await settingsIfTold(cluster, names, options)
-    const wanted = new Set(shown.flatMap(placesOf).map(nameOf))
-    const logDirs = new LogDirSizes(cluster, metadata, (each) => wanted.has(nameOf(each)))
-    const assignments = shown.flatMap(assignmentsOf)
+    const listed = await listOffsets(cluster, chosenTopics.flatMap(partitionIdsOf), targets)
+    const names = chosenTopics.map(({ name }) => name)
+    const settings = await settingsIfDescribed(cluster, names, options)
+    const wanted = new Set(chosenTopics.flatMap(partitionIdsOf).map(nameOfPartition))
+    const logDirs = new LogDirSizes(cluster, metadata, (each) => wanted.has(nameOfPartition(each)))
+    const assignments = chosenTopics.flatMap(replicaAssignmentsOf)
     const leaderIds = new Set(assignments.map(({ leader }) => leader))
     leaderIds.delete(-1)
     const leading = await Promise.all(Array.from(leaderIds, (id) => logDirs.of(id)))
-    const sizes = sizesOf(shown, leading, replicasOn)
+    const sizes = sizesOf(chosenTopics, leading, replicasOn)
     // The bytes in a bucket count against the limit too, because counting may fetch them.
     const counted = smallest(
-      sizesOf(shown, leading, (each) => [...replicasOn(each), ...each.remote]),
+      sizesOf(chosenTopics, leading, (each) => [...replicasOn(each), ...each.remote]),
     )
     const rows: Omit<ListedTopic, keyof ReplicatedSize>[] = []
-    for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of shown) {
+    for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of chosenTopics) {
       const known = partitions.flatMap(({ partitionIndex: partition }) => {
-        const at = listed.get(nameOf({ topic, partition }))
+        const at = listed.get(nameOfPartition({ topic, partition }))
         if (typeof at !== 'function') return []
-        return { at, partition: new TopicPartition(cluster, topic, partition, leaders) }
+        return { at, partition: new ClusterPartition(cluster, topic, partition, leaders) }
       })
       const own = settings.get(topic)?.filter(({ isOwn }) => isOwn)
       const configs = own && new Map(own.map(({ name, value }) => [name, value]))
@@ -115,7 +120,7 @@ export function topicsOfCluster(
       rows.push({
         topic,
         topicId: topicId === ZERO_UUID ? null : topicId,
-        internal: isKafkasOwn(topic),
+        internal: isKafkaInternalTopic(topic),
         partitions: known.length,
         partitionsOfCluster: leaders.partitions.length,
         ...(exact ?? (fast ? NOT_COUNTED : estimate(known))),
@@ -138,7 +143,7 @@ export function topicsOfCluster(
     const topics = rows.map((row) => ({ ...row, ...sizeOf(row.topic) }))
     const errors = new Set([...listed.values()].filter((each) => each instanceof KafkatsError))
     passErrors([...errors], options)
-    return { topics, leftOut: isAll ? all.length - shown.length : 0 }
+    return { topics, leftOut: isAll ? all.length - chosenTopics.length : 0 }
   })
 }
 
@@ -148,7 +153,7 @@ const NOT_COUNTED: Count = { records: null, firstTimestamp: null, lastTimestamp:
  * Reads the configs of topics. The list is useful without them, so a cluster that does not describe
  * them causes only a note.
  */
-async function settingsIfTold(
+async function settingsIfDescribed(
   cluster: Cluster,
   topics: readonly string[],
   { onNote }: ListTopicsOptions,
@@ -183,7 +188,7 @@ function sizesOf(
   const ofReplica = new Map<string, number>()
   for (const leader of leaders) {
     for (const replica of replicasOf(leader).filter(({ isFuture }) => !isFuture)) {
-      const key = `${nameOf(replica)} ${leader.id}`
+      const key = `${nameOfPartition(replica)} ${leader.id}`
       ofReplica.set(key, (ofReplica.get(key) ?? 0) + replica.bytes)
     }
   }
@@ -205,11 +210,14 @@ function smallest(sizes: ReadonlyMap<string, number>): ReadonlySet<string> {
   return new Set(fitting.map(([name]) => name))
 }
 
-async function countRecords(cluster: Cluster, known: readonly Known[]): Promise<Count> {
+async function countRecords(
+  cluster: Cluster,
+  known: readonly PartitionWithOffsets[],
+): Promise<Count> {
   const span = new TimeSpan()
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
   let records = 0n
-  const countIn = async ({ partition, at }: Known): Promise<void> => {
+  const countIn = async ({ partition, at }: PartitionWithOffsets): Promise<void> => {
     const range = { startOffset: localStartOf(at), endOffset: at(HIGH_WATERMARK).offset }
     const batches = new BatchFetcher(fetcher, partition, range)
     const count = new RecordCount(range.startOffset, span)
@@ -225,7 +233,7 @@ async function countRecords(cluster: Cluster, known: readonly Known[]): Promise<
   return { records, firstTimestamp: span.first, lastTimestamp: span.last }
 }
 
-function estimate(known: readonly Known[]): Count {
+function estimate(known: readonly PartitionWithOffsets[]): Count {
   const span = new TimeSpan()
   for (const { at } of known) for (const target of [OLDEST, NEWEST]) span.add(at(target).timestamp)
   const records = sum(known.map(({ at }) => at(HIGH_WATERMARK).offset - localStartOf(at)))

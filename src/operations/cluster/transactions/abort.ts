@@ -6,12 +6,12 @@
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerRefusedError, KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import { nameOf } from '../../../client/place.ts'
+import { nameOfPartition } from '../../../client/place.ts'
 import { clusterError, refusal } from '../../../client/refusal.ts'
 import { askCoordinators } from './coordinators.ts'
-import { type Examined, examinedBy, untilSettled, withEnds } from './examine.ts'
+import { type ExaminedTransaction, examinedBy, untilSettled, recheckAtLeaders } from './examine.ts'
 import { inRequests, WRITE_TXN_MARKERS } from './exchanges.ts'
-import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
+import { describeAgain, producerKeyOf, type PartitionProducer } from './producers.ts'
 
 /**
  * Aborts the given transactions if they still hang. A marker ends whatever transaction its producer
@@ -24,9 +24,9 @@ export async function abortHanging(
   cluster: Cluster,
   hanging: readonly PartitionProducer[],
   signal: AbortSignal,
-): Promise<readonly Examined[]> {
-  const attempt = async (pending: readonly PartitionProducer[]): Promise<Examined[]> => {
-    const seen = await withEnds(
+): Promise<readonly ExaminedTransaction[]> {
+  const attempt = async (pending: readonly PartitionProducer[]): Promise<ExaminedTransaction[]> => {
+    const seen = await recheckAtLeaders(
       cluster,
       pending.map((transaction) => ({ transaction, described: undefined, status: 'hanging' })),
     )
@@ -46,7 +46,7 @@ export async function abortHanging(
   )
 }
 
-const isHanging = ({ status }: Examined): boolean => status === 'hanging'
+const isHanging = ({ status }: ExaminedTransaction): boolean => status === 'hanging'
 
 /**
  * Sends abort markers to one leader. A marker has the epochs that the partition knows, so the
@@ -56,9 +56,9 @@ const isHanging = ({ status }: Examined): boolean => status === 'hanging'
 function writeMarkers(
   cluster: Cluster,
   leader: number,
-  hanging: readonly Examined[],
-): Promise<Examined[]> {
-  return inRequests(hanging, async (some): Promise<Examined[]> => {
+  hanging: readonly ExaminedTransaction[],
+): Promise<ExaminedTransaction[]> {
+  return inRequests(hanging, async (some): Promise<ExaminedTransaction[]> => {
     const markers = some.map(({ transaction }) => ({
       producerId: transaction.producerId,
       producerEpoch: transaction.producerEpoch,
@@ -73,11 +73,11 @@ function writeMarkers(
       for (const { producerId, topics } of response.markers) {
         for (const { name: topic, partitions } of topics) {
           for (const { partitionIndex: partition, errorCode } of partitions)
-            codes.set(keyOf({ topic, partition, producerId }), errorCode)
+            codes.set(producerKeyOf({ topic, partition, producerId }), errorCode)
         }
       }
       return some.map((each) => {
-        const code = codes.get(keyOf(each.transaction)) ?? ERROR_CODES.UNKNOWN_SERVER_ERROR
+        const code = codes.get(producerKeyOf(each.transaction)) ?? ERROR_CODES.UNKNOWN_SERVER_ERROR
         return code === ERROR_CODES.NONE
           ? { ...each, status: 'aborted' }
           : { ...each, error: notAborted(code, each.transaction) }
@@ -100,7 +100,7 @@ function notAborted(errorCode: number, transaction: PartitionProducer): KafkatsE
   const { leader, producerId } = transaction
   return refusal(
     isOutdated ? 'CONCURRENT_TRANSACTIONS' : name,
-    `broker ${leader} does not abort the transaction of producer ${producerId} in ${nameOf(transaction)}`,
+    `broker ${leader} does not abort the transaction of producer ${producerId} in ${nameOfPartition(transaction)}`,
   )
 }
 
@@ -110,8 +110,11 @@ function notAborted(errorCode: number, transaction: PartitionProducer): KafkatsE
  * begin one between the coordinator's answer and the marker, which no request can prevent. Its
  * sequence number shows afterwards that it has written.
  */
-async function withLateWrites(cluster: Cluster, all: readonly Examined[]): Promise<Examined[]> {
-  const isAtRisk = ({ status, described, transaction }: Examined): boolean =>
+async function withLateWrites(
+  cluster: Cluster,
+  all: readonly ExaminedTransaction[],
+): Promise<ExaminedTransaction[]> {
+  const isAtRisk = ({ status, described, transaction }: ExaminedTransaction): boolean =>
     status === 'aborted' && described?.producerEpoch === transaction.producerEpoch
   const currentOf = await describeAgain(
     cluster,
@@ -126,7 +129,7 @@ async function withLateWrites(cluster: Cluster, all: readonly Examined[]): Promi
     if (current?.producerEpoch !== producerEpoch || current.lastSequence === lastSequence)
       return each
     const error = new BrokerRefusedError(
-      `${described?.transactionalId} wrote to ${nameOf(transaction)} during the abort, so those records may be aborted too`,
+      `${described?.transactionalId} wrote to ${nameOfPartition(transaction)} during the abort, so those records may be aborted too`,
       { hint: 'read the end of that partition with --isolation read_uncommitted, and compare' },
     )
     return { ...each, error }

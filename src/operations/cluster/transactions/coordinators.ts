@@ -44,7 +44,7 @@ interface Gathered<T> {
 }
 
 /** A transactional id that a broker lists. During a failover two brokers may list the same one. */
-interface Listed {
+interface ListedTransactionalId {
   readonly broker: number
   readonly transactionalId: string
   readonly producerId: bigint
@@ -90,11 +90,14 @@ export async function askCoordinators(
 async function listProducers(
   cluster: Cluster,
   producerIds: readonly bigint[],
-): Promise<{ readonly listing: Gathered<Listed>; readonly unproven?: KafkatsError }> {
-  let listing: Gathered<Listed> = { items: [], failure: undefined }
+): Promise<{
+  readonly listing: Gathered<ListedTransactionalId>
+  readonly unproven?: KafkatsError
+}> {
+  let listing: Gathered<ListedTransactionalId> = { items: [], failure: undefined }
   try {
     const { brokers, topic } = await readCoordinators(cluster)
-    const list = (): Promise<Gathered<Listed>> =>
+    const list = (): Promise<Gathered<ListedTransactionalId>> =>
       gather(brokers, (broker) => listAt(cluster, broker, producerIds))
     listing = await list()
     const listed = new Set(listing.items.map(({ producerId }) => producerId))
@@ -158,7 +161,7 @@ function listAt(
   cluster: Cluster,
   broker: number,
   producerIds: readonly bigint[],
-): Promise<Listed[]> {
+): Promise<ListedTransactionalId[]> {
   return inRequests(producerIds, async (producerIdFilters) => {
     const { errorCode, transactionStates } = await cluster.send(broker, LIST_TRANSACTIONS, {
       stateFilters: [],
@@ -179,7 +182,7 @@ function listAt(
 async function describeAt(
   cluster: Cluster,
   broker: number,
-  listed: readonly Listed[],
+  listed: readonly ListedTransactionalId[],
 ): Promise<TransactionState[]> {
   const ids = [...new Set(listed.map(({ transactionalId }) => transactionalId))]
   const states = await describeTransactions(cluster, broker, ids)

@@ -2,7 +2,7 @@ import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
 import type { TransactionState } from '../../../protocol/messages/describe-transactions-response.ts'
 import { askCoordinators, type CoordinatorAnswer } from './coordinators.ts'
-import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
+import { describeAgain, producerKeyOf, type PartitionProducer } from './producers.ts'
 
 /**
  * The status of a transaction that a partition has open.
@@ -15,7 +15,7 @@ import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
 export type TransactionStatus = 'live' | 'hanging' | 'unknown' | 'aborted'
 
 /** The result of examining a transaction that a partition had open. */
-export interface Examined {
+export interface ExaminedTransaction {
   readonly transaction: PartitionProducer
   /**
    * The state of the producer's transactional id at its coordinator; undefined if no coordinator
@@ -37,22 +37,25 @@ export interface Examined {
 export function examine(
   cluster: Cluster,
   open: readonly PartitionProducer[],
-): Promise<readonly Examined[]> {
+): Promise<readonly ExaminedTransaction[]> {
   return untilSettled(cluster, open, async (pending) => {
     const answerOf = await askCoordinators(cluster, pending)
     const answered = pending.map((transaction) => examinedBy(answerOf(transaction), transaction))
     const [live, others] = [answered.filter(isLive), answered.filter((each) => !isLive(each))]
-    return [...live, ...(await withEnds(cluster, others))]
+    return [...live, ...(await recheckAtLeaders(cluster, others))]
   })
 }
 
-const isLive = ({ status }: Examined): boolean => status === 'live'
+const isLive = ({ status }: ExaminedTransaction): boolean => status === 'live'
 
 /**
  * Returns the status according to the coordinators alone. A `hanging` transaction may still turn
  * out to have ended.
  */
-export function examinedBy(answer: CoordinatorAnswer, transaction: PartitionProducer): Examined {
+export function examinedBy(
+  answer: CoordinatorAnswer,
+  transaction: PartitionProducer,
+): ExaminedTransaction {
   const { described } = answer
   if (answer.kind === 'unknown')
     return { transaction, described, status: 'unknown', error: answer.error }
@@ -63,7 +66,10 @@ export function examinedBy(answer: CoordinatorAnswer, transaction: PartitionProd
  * Asks the leaders again, and marks as `ended` each transaction that is not still open at the same
  * offset.
  */
-export async function withEnds(cluster: Cluster, all: readonly Examined[]): Promise<Examined[]> {
+export async function recheckAtLeaders(
+  cluster: Cluster,
+  all: readonly ExaminedTransaction[],
+): Promise<ExaminedTransaction[]> {
   const currentOf = await describeAgain(
     cluster,
     all.map(({ transaction }) => transaction),
@@ -85,14 +91,14 @@ export async function withEnds(cluster: Cluster, all: readonly Examined[]): Prom
 export async function untilSettled(
   cluster: Cluster,
   open: readonly PartitionProducer[],
-  attempt: (pending: readonly PartitionProducer[]) => Promise<readonly Examined[]>,
+  attempt: (pending: readonly PartitionProducer[]) => Promise<readonly ExaminedTransaction[]>,
   mayRepeat?: () => boolean,
-): Promise<readonly Examined[]> {
-  const results = new Map<string, Examined>()
+): Promise<readonly ExaminedTransaction[]> {
+  const results = new Map<string, ExaminedTransaction>()
   let pending = open
-  const once = async (): Promise<readonly Examined[]> => {
+  const once = async (): Promise<readonly ExaminedTransaction[]> => {
     const found = await attempt(pending)
-    for (const each of found) results.set(keyOf(each.transaction), each)
+    for (const each of found) results.set(producerKeyOf(each.transaction), each)
     const failed = found.filter(({ error }) => error !== undefined)
     pending = failed.map(({ transaction }) => transaction)
     return failed
@@ -104,5 +110,5 @@ export async function untilSettled(
       mayRepeat,
     )
   }
-  return open.flatMap((each) => results.get(keyOf(each)) ?? [])
+  return open.flatMap((each) => results.get(producerKeyOf(each)) ?? [])
 }

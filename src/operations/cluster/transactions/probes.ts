@@ -39,14 +39,14 @@ export async function provenComplete<T>(
   { brokers, partitionCount }: Coordinators,
   list: () => Promise<T>,
 ): Promise<T> {
-  const { unnamed, ofAcls } = probesOfAcls(await transactionalIdAcls(cluster))
-  const ofPartitions = probesOfPartitions(unnamed, partitionCount)
+  const { unnamed, aclProbes } = probesOfAcls(await transactionalIdAcls(cluster))
+  const partitionProbes = probesOfPartitions(unnamed, partitionCount)
   const probe = (ids: readonly string[]): Promise<ReadonlySet<string>[]> =>
     Promise.all(brokers.map((broker) => coordinatedBy(cluster, broker, ids)))
-  const before = await probe([...ofAcls, ...ofPartitions])
+  const before = await probe([...aclProbes, ...partitionProbes])
   const listed = await list()
-  const after = await probe(ofPartitions)
-  const missing = ofPartitions.flatMap((id, partition) =>
+  const after = await probe(partitionProbes)
+  const missing = partitionProbes.flatMap((id, partition) =>
     before.some((own, at) => own.has(id) && after[at]?.has(id) === true) ? [] : partition,
   )
   if (missing.length === 0) return listed
@@ -74,7 +74,7 @@ async function transactionalIdAcls(cluster: Cluster): Promise<readonly AclSummar
  * for one id under each prefix, and for one that no ACL names (`unnamed`). The broker decides, so
  * super users and hosts need no rule here.
  */
-function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; ofAcls: string[] } {
+function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; aclProbes: string[] } {
   // A probe continues with a character that no ACL contains, so that a longer prefix cannot match
   // it.
   const used = new Set(acls.flatMap(({ resourceName }) => Array.from(resourceName)))
@@ -84,7 +84,7 @@ function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; ofAcls: s
   const named = acls.map(({ resourceName, patternType }) =>
     patternType === 'PREFIXED' ? resourceName + unnamed : resourceName,
   )
-  return { unnamed, ofAcls: [...new Set([unnamed, ...named])] }
+  return { unnamed, aclProbes: [...new Set([unnamed, ...named])] }
 }
 
 /**

@@ -3,7 +3,7 @@ import { KafkatsError } from '../../../base/errors.ts'
 import { askLeaders } from '../../../client/ask-leaders.ts'
 import { byPartitionName } from '../../../client/by-partition-name.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import { nameOf, type Place } from '../../../client/place.ts'
+import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
 import { refusal } from '../../../client/refusal.ts'
 import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
 
@@ -11,7 +11,7 @@ import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
  * The state of a producer in one partition of a running cluster, as the leader reports it in
  * DescribeProducers.
  */
-export interface PartitionProducer extends Place {
+export interface PartitionProducer extends PartitionId {
   /** The id of the broker that has described the producer. */
   readonly leader: number
   readonly producerId: bigint
@@ -30,7 +30,7 @@ export interface PartitionProducer extends Place {
  */
 export function describeProducers(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   isWanted: (producer: PartitionProducer) => boolean,
 ): Promise<ReadonlyMap<string, readonly PartitionProducer[] | KafkatsError>> {
   return askLeaders(cluster, places, async (leader, own) => {
@@ -44,9 +44,9 @@ export function describeProducers(
 async function describeAt(
   cluster: Cluster,
   leader: number,
-  places: readonly Place[],
+  places: readonly PartitionId[],
   isWanted: (producer: PartitionProducer) => boolean,
-): Promise<(readonly [Place, readonly PartitionProducer[] | KafkatsError])[]> {
+): Promise<(readonly [PartitionId, readonly PartitionProducer[] | KafkatsError])[]> {
   const { topics } = await cluster.send(leader, DESCRIBE_PRODUCERS, {
     topics: Array.from(
       Map.groupBy(places, ({ topic }) => topic),
@@ -57,7 +57,7 @@ async function describeAt(
   return places.map((place) => {
     const { topic, partition } = place
     const { errorCode = ERROR_CODES.UNKNOWN_SERVER_ERROR, activeProducers = [] } =
-      described.get(nameOf(place)) ?? {}
+      described.get(nameOfPartition(place)) ?? {}
     if (errorCode !== ERROR_CODES.NONE) return [place, notDescribed(errorCode, leader, place)]
     const producers = activeProducers.map((each) => ({
       topic,
@@ -74,11 +74,11 @@ async function describeAt(
   })
 }
 
-function notDescribed(errorCode: number, leader: number, place: Place): KafkatsError {
+function notDescribed(errorCode: number, leader: number, place: PartitionId): KafkatsError {
   const name = errorName(errorCode)
   return name === 'TOPIC_AUTHORIZATION_FAILED'
     ? unreadableTopic(place.topic)
-    : refusal(name, `broker ${leader} does not describe the producers of ${nameOf(place)}`)
+    : refusal(name, `broker ${leader} does not describe the producers of ${nameOfPartition(place)}`)
 }
 
 export function unreadableTopic(topic: string): KafkatsError {
@@ -95,23 +95,23 @@ export async function describeAgain(
   cluster: Cluster,
   producers: readonly PartitionProducer[],
 ): Promise<(producer: PartitionProducer) => PartitionProducer | KafkatsError | undefined> {
-  const keys = new Set(producers.map(keyOf))
-  const described = await describeProducers(cluster, placesOf(producers), (each) =>
-    keys.has(keyOf(each)),
+  const keys = new Set(producers.map(producerKeyOf))
+  const described = await describeProducers(cluster, partitionsOfProducers(producers), (each) =>
+    keys.has(producerKeyOf(each)),
   )
   return (producer) => {
-    const found = described.get(nameOf(producer))
+    const found = described.get(nameOfPartition(producer))
     if (found instanceof KafkatsError) return found
     return found?.find(({ producerId }) => producerId === producer.producerId)
   }
 }
 
 /** Returns a key that identifies a producer together with its partition. */
-export function keyOf(producer: Place & { readonly producerId: bigint }): string {
-  return `${nameOf(producer)} ${producer.producerId}`
+export function producerKeyOf(producer: PartitionId & { readonly producerId: bigint }): string {
+  return `${nameOfPartition(producer)} ${producer.producerId}`
 }
 
 /** Returns the distinct partitions of the producers. */
-export function placesOf(producers: readonly PartitionProducer[]): Place[] {
-  return [...new Map(producers.map((each) => [nameOf(each), each])).values()]
+export function partitionsOfProducers(producers: readonly PartitionProducer[]): PartitionId[] {
+  return [...new Map(producers.map((each) => [nameOfPartition(each), each])).values()]
 }

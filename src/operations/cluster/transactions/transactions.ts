@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../../base/error-codes.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import {
   type Cluster,
-  type ClusterOptions,
+  type ClusterClientOptions,
   metadataRequest,
   reworded,
   withCluster,
@@ -15,15 +15,20 @@ import {
   type ListedOffsets,
   listOffsets,
 } from '../../../client/list-offsets.ts'
-import { nameOf, type Place } from '../../../client/place.ts'
+import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
 import { partitionsOfTopic } from '../../../client/topic-partition.ts'
 import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
-import { placesOf as placesOfTopic, readTopics } from '../summary/partitions.ts'
+import { partitionIdsOf as placesOfTopic, readTopics } from '../summary/partitions.ts'
 import { abortHanging } from './abort.ts'
-import { examine, type Examined, type TransactionStatus } from './examine.ts'
-import { describeProducers, keyOf, placesOf, unreadableTopic } from './producers.ts'
+import { examine, type ExaminedTransaction, type TransactionStatus } from './examine.ts'
+import {
+  describeProducers,
+  producerKeyOf,
+  partitionsOfProducers,
+  unreadableTopic,
+} from './producers.ts'
 
 /** A transaction that is open in one partition of a cluster. */
 export interface ClusterTransaction {
@@ -74,19 +79,22 @@ export interface ClusterTransactionsOptions extends SummaryOptions, TopicChoice 
  * failed.
  */
 export function transactionsOfCluster(
-  connection: ClusterOptions,
+  connection: ClusterClientOptions,
   options: ClusterTransactionsOptions,
 ): Promise<ClusterTransactions> {
   return withCluster(connection, async (cluster) => {
     const { places, hidden } = await chosenPlaces(cluster, options)
     const described = await describeProducers(cluster, places, (each) => each.firstOffset >= 0n)
-    const answers = places.map((place) => described.get(nameOf(place)) ?? [])
+    const answers = places.map((place) => described.get(nameOfPartition(place)) ?? [])
     const open = answers.flatMap((each) =>
       each instanceof KafkatsError
         ? []
         : each.toSorted((a, b) => Number(a.firstOffset - b.firstOffset)),
     )
-    const offsets = await listOffsets(cluster, placesOf(open), [LAST_STABLE, HIGH_WATERMARK])
+    const offsets = await listOffsets(cluster, partitionsOfProducers(open), [
+      LAST_STABLE,
+      HIGH_WATERMARK,
+    ])
     const found = await examine(cluster, open)
     const all = await afterAborts(cluster, found, options)
     const errors = [
@@ -109,7 +117,7 @@ export function transactionsOfCluster(
 async function chosenPlaces(
   cluster: Cluster,
   { topic, partition }: TopicChoice,
-): Promise<{ readonly places: readonly Place[]; readonly hidden: readonly KafkatsError[] }> {
+): Promise<{ readonly places: readonly PartitionId[]; readonly hidden: readonly KafkatsError[] }> {
   if (topic !== undefined)
     return { places: await partitionsOfTopic(cluster, topic, { partition }), hidden: [] }
   // No transaction writes to an internal topic other than `__consumer_offsets`, so the user needs
@@ -127,9 +135,9 @@ async function chosenPlaces(
 
 async function afterAborts(
   cluster: Cluster,
-  found: readonly Examined[],
+  found: readonly ExaminedTransaction[],
   { beforeAbort, onNote }: ClusterTransactionsOptions,
-): Promise<readonly Examined[]> {
+): Promise<readonly ExaminedTransaction[]> {
   const hanging = found.filter(({ status }) => status === 'hanging')
   if (beforeAbort === undefined || hanging.length === 0) return found
   const tried = await abortHanging(
@@ -138,29 +146,29 @@ async function afterAborts(
     beforeAbort(),
   )
   for (const { status, transaction } of tried) {
-    const which = `the transaction of producer ${transaction.producerId} in ${nameOf(transaction)}`
+    const which = `the transaction of producer ${transaction.producerId} in ${nameOfPartition(transaction)}`
     if (status === 'ended') onNote?.(`${which} has ended meanwhile`)
     if (status === 'live') onNote?.(`${which} is not aborted, because its coordinator has it now`)
   }
-  const results = new Map(tried.map((each) => [keyOf(each.transaction), each]))
-  return found.map((each) => results.get(keyOf(each.transaction)) ?? each)
+  const results = new Map(tried.map((each) => [producerKeyOf(each.transaction), each]))
+  return found.map((each) => results.get(producerKeyOf(each.transaction)) ?? each)
 }
 
-function errorOf({ status, error }: Examined): KafkatsError[] {
+function errorOf({ status, error }: ExaminedTransaction): KafkatsError[] {
   if (error === undefined) return []
   if (status !== 'unknown') return [error]
   return [reworded(error, `some transactions may hang or not: ${error.message}`, error.hint)]
 }
 
 function rowOf(
-  { transaction, described, status }: Examined,
+  { transaction, described, status }: ExaminedTransaction,
   offsets: ReadonlyMap<string, ListedOffsets | KafkatsError>,
   nowMs: number,
 ): ClusterTransaction[] {
   if (status === 'ended') return []
   const { topic, partition, producerId, producerEpoch, firstOffset, lastTimestamp } = transaction
   const since = (status === 'live' ? described?.transactionStartTimeMs : undefined) ?? lastTimestamp
-  const at = offsets.get(nameOf(transaction))
+  const at = offsets.get(nameOfPartition(transaction))
   const stable = typeof at === 'function' ? at(LAST_STABLE).offset : null
   const end = typeof at === 'function' ? at(HIGH_WATERMARK).offset : null
   return [

@@ -12,14 +12,14 @@ import { currentPartitions, type PartitionPath } from '../../../sources/locate/r
 import {
   CLEAN_SHUTDOWN_NAME,
   knownEpochs,
-  partitionFolderName,
+  partitionDirName,
   topicIdIn,
 } from '../../../storage/index.ts'
 import type { RevivalPlan } from './plan.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 
 /** The effects on the partitions when a cluster starts with the chosen metadata. */
-export interface PartitionOutlook {
+export interface PartitionImpact {
   /** The partition directories that their broker will rename as strays. */
   readonly strays: readonly string[]
   /** The partition directories whose topic or last leader epoch is newer than the metadata. */
@@ -32,21 +32,21 @@ export interface PartitionOutlook {
 }
 
 /** A partition directory of a broker. */
-interface Replica {
+interface BrokerReplica {
   readonly path: PartitionPath
   readonly nodeId: number | undefined
   readonly wasClosed: boolean
 }
 
-export function partitionOutlook(plan: RevivalPlan): PartitionOutlook {
+export function partitionImpact(plan: RevivalPlan): PartitionImpact {
   const { topics } = plan.log.state
-  const former = formerTopicIds(plan)
+  const everKnown = everKnownTopicIds(plan)
   const strays: string[] = []
   const newerThanMetadata: string[] = []
   const led = new Set<PartitionState>()
   for (const replica of replicasIn(plan)) {
     const {
-      path: { fs, dir, shown, partition },
+      path: { fs, dir, displayPath, partition },
       nodeId,
     } = replica
     // One unreadable partition must not block the revival. It is listed among the strays.
@@ -54,13 +54,14 @@ export function partitionOutlook(plan: RevivalPlan): PartitionOutlook {
     const topic = topics.get(topicId ?? '')
     const state = topic?.partitions.get(partition)
     if (state === undefined) {
-      strays.push(shown)
-      if (topic !== undefined || (topicId !== undefined && !former.has(topicId)))
-        newerThanMetadata.push(shown)
+      strays.push(displayPath)
+      if (topic !== undefined || (topicId !== undefined && !everKnown.has(topicId)))
+        newerThanMetadata.push(displayPath)
       continue
     }
-    if ((knownEpochs(fs, dir).at(-1)?.epoch ?? 0) > state.leaderEpoch) newerThanMetadata.push(shown)
-    if (nodeId !== undefined && !state.replicas.includes(nodeId)) strays.push(shown)
+    if ((knownEpochs(fs, dir).at(-1)?.epoch ?? 0) > state.leaderEpoch)
+      newerThanMetadata.push(displayPath)
+    if (nodeId !== undefined && !state.replicas.includes(nodeId)) strays.push(displayPath)
     else if (canLead(replica, state)) led.add(state)
   }
   const mayLackLeader = [...topics.values()]
@@ -70,15 +71,15 @@ export function partitionOutlook(plan: RevivalPlan): PartitionOutlook {
       ),
     )
     .sort(byTopicAndNumber)
-    .map(({ topic, partition }) => partitionFolderName(topic, partition))
+    .map(({ topic, partition }) => partitionDirName(topic, partition))
   return { strays, newerThanMetadata, mayLackLeader }
 }
 
-function replicasIn({ roots }: RevivalPlan): readonly Replica[] {
-  return roots.flatMap((root) => {
-    const { fs, nodeId } = root.node
-    const wasClosed = fs.exists(join(root.dir, CLEAN_SHUTDOWN_NAME))
-    return currentPartitions(root)
+function replicasIn({ logDirs }: RevivalPlan): readonly BrokerReplica[] {
+  return logDirs.flatMap((logDir) => {
+    const { fs, nodeId } = logDir.node
+    const wasClosed = fs.exists(join(logDir.dir, CLEAN_SHUTDOWN_NAME))
+    return currentPartitions(logDir)
       .filter(({ topic }) => topic !== METADATA_TOPIC)
       .map((path) => ({ path, nodeId, wasClosed }))
   })
@@ -88,7 +89,7 @@ function replicasIn({ roots }: RevivalPlan): readonly Replica[] {
  * Whether a replica is certain to be electable as leader. A controller removes a broker that has
  * crashed from the ISR and from the eligible leader replicas.
  */
-function canLead({ nodeId, wasClosed }: Replica, state: PartitionState): boolean {
+function canLead({ nodeId, wasClosed }: BrokerReplica, state: PartitionState): boolean {
   return state.replicas.length === 1 || (wasClosed && isrMembership(state, [])(nodeId) === 'in')
 }
 
@@ -96,7 +97,7 @@ function canLead({ nodeId, wasClosed }: Replica, state: PartitionState): boolean
  * Returns the ids of all topics that the chosen history is known to have had. If the metadata lacks
  * one of them, that topic was deleted, and is not newer than the metadata.
  */
-function formerTopicIds({ choice, best }: RevivalPlan): ReadonlySet<string> {
+function everKnownTopicIds({ choice, best }: RevivalPlan): ReadonlySet<string> {
   const states = choice.copies.flatMap((copy) =>
     choice.conflicts.has(copy) ? [] : (copy.contents.log?.state ?? []),
   )

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../../base/errors.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import {
-  METADATA_FOLDER,
+  METADATA_DIR_NAME,
   type MetadataLog,
   readMetadataLog,
 } from '../../../internal-topics/metadata/log.ts'
@@ -19,11 +19,15 @@ import {
 } from '../../../internal-topics/metadata/quorum-state.ts'
 import { logDirectoryAt } from '../../../internal-topics/placement/directories.ts'
 import { MetadataChoice } from '../../../sources/locate/metadata-choice.ts'
-import { clusterIdOf, copiesIn, withCopiesBelow } from '../../../sources/locate/metadata-copies.ts'
-import { MetadataCopy, newestFirst } from '../../../sources/locate/metadata-copy.ts'
-import { needDataRoot, nodeOf } from '../../../sources/locate/nodes.ts'
 import {
-  type DataRootPath,
+  clusterIdOf,
+  metadataCopiesIn,
+  withCopiesBelow,
+} from '../../../sources/locate/metadata-copies.ts'
+import { MetadataCopy, newestFirst } from '../../../sources/locate/metadata-copy.ts'
+import { requireResolvedLogDir, nodeOf } from '../../../sources/locate/nodes.ts'
+import {
+  type LogDirPath,
   type PartitionPath,
   partitionPath,
   resolvePath,
@@ -67,7 +71,7 @@ export interface RevivalPlan {
   /** The contents of `best`. */
   readonly log: MetadataLog
   /** All log directories that the user named or that were found nearby. */
-  readonly roots: readonly DataRootPath[]
+  readonly logDirs: readonly LogDirPath[]
   /** Whether the node already has the best copy, and that copy names it as the only voter. */
   readonly isOnlyVoter: boolean
   /** The last epoch of the log after the repair. */
@@ -91,40 +95,40 @@ export function planRevival(
   options: RepairOptions,
 ): RevivalPlan {
   const { fs } = source
-  const { roots: named, node } = nodeOf(source.named, fs)
-  const root = named.find(({ dir }) => dir === (node.metadataDir ?? dir))
-  if (root === undefined) {
+  const { logDirs: named, node } = nodeOf(source.named, fs)
+  const logDir = named.find(({ dir }) => dir === (node.metadataDir ?? dir))
+  if (logDir === undefined) {
     throw new InvalidArgumentError(`the metadata log of this node is in ${node.metadataDir}`, {
       hint: 'name that log directory too',
     })
   }
   const target = partitionPath(
     fs,
-    join(root.dir, METADATA_FOLDER),
-    join(root.shown, METADATA_FOLDER),
+    join(logDir.dir, METADATA_DIR_NAME),
+    join(logDir.displayPath, METADATA_DIR_NAME),
     node,
   )
   refuseRunningBrokers([target], options)
   const others = from && withCopiesBelow(from)
-  const nearby = node.nearbyDirectories.map((dir) => needDataRoot(resolvePath(dir, fs)))
+  const nearby = node.nearbyDirectories.map((dir) => requireResolvedLogDir(resolvePath(dir, fs)))
   const all = [...(others?.named ?? []), ...nearby, ...named].filter(
     (found) => found.kind === 'data-root',
   )
-  const roots = [...new Map(all.map((each) => [each.dir, each])).values()]
+  const logDirs = [...new Map(all.map((each) => [each.dir, each])).values()]
   const copies = otherCopies(others, target, options)
-  const ranking = new MetadataChoice([target, ...copies], roots)
+  const ranking = new MetadataChoice([target, ...copies], logDirs)
   clusterIdOf(ranking, 'a new controller must be formatted with the old cluster id')
   const outdated = findOutdatedRevival(ranking, target)
-  const choice = outdated === undefined ? ranking : new MetadataChoice(copies, roots)
+  const choice = outdated === undefined ? ranking : new MetadataChoice(copies, logDirs)
   const { best, log } = soundBest(choice, target)
   const { kind, voters } = quorumOf(log)
-  if (kind === 'static') throw staticQuorum(best, target)
-  const voter = voterAt(root, log)
+  if (kind === 'static') throw staticQuorumError(best, target)
+  const voter = voterAt(logDir, log)
   const isOnlyVoter = best.path === target && voters.every((each) => isSame(each, voter))
   const epoch = isOnlyVoter
     ? log.lastEpoch
     : Math.max(...ranking.copies.map(highestEpoch)) + EPOCH_MARGIN
-  return { target, voter, choice, best, log, roots, isOnlyVoter, epoch, outdated }
+  return { target, voter, choice, best, log, logDirs, isOnlyVoter, epoch, outdated }
 }
 
 /**
@@ -163,17 +167,20 @@ function otherCopies(
   { fs: own }: RepairOptions,
 ): readonly PartitionPath[] {
   if (others === undefined) return []
-  const copies = copiesIn(others)
+  const copies = metadataCopiesIn(others)
   if (copies.length === 0) {
-    throw new InvalidArgumentError(others.shown(`${others.paths.join(', ')} has no metadata log`), {
-      hint: `give --from the log directory that holds ${METADATA_FOLDER}, or a copy of that`,
-    })
+    throw new InvalidArgumentError(
+      others.toDisplayText(`${others.paths.join(', ')} has no metadata log`),
+      {
+        hint: `give --from the log directory that holds ${METADATA_DIR_NAME}, or a copy of that`,
+      },
+    )
   }
   // A running node is refused, because it may still receive newer metadata. The lock that a crashed
   // node has left does not prevent reading.
-  for (const { fs, root } of copies)
-    if (root !== undefined)
-      ensureNoBroker(dryRunOf(own) && !hasMounts(fs) ? own : fs, root, { brokerIsStopped: true })
+  for (const { fs, logDir } of copies)
+    if (logDir !== undefined)
+      ensureNoBroker(dryRunOf(own) && !hasMounts(fs) ? own : fs, logDir, { brokerIsStopped: true })
   return copies.filter(({ dir }) => dir !== target.dir)
 }
 
@@ -186,8 +193,8 @@ function soundBest(
   if (error instanceof NewerMetadataError) throw error
   if (best !== undefined && damage !== undefined) throw damagedCopy(best, damage)
   if (best !== undefined && log !== undefined) return { best, log }
-  throw new InvalidArgumentError(`${target.shown} has no metadata`, {
-    file: target.shown,
+  throw new InvalidArgumentError(`${target.displayPath} has no metadata`, {
+    file: target.displayPath,
     hint: 'give --from the copies of the other nodes, brokers included',
   })
 }
@@ -197,13 +204,13 @@ function soundBest(
  * lose metadata.
  */
 export function damagedCopy(
-  { path: { shown } }: MetadataCopy,
+  { path: { displayPath } }: MetadataCopy,
   damage: KafkatsError,
 ): RepairRefusedError {
   return new RepairRefusedError(
-    `nothing was changed, because the newest metadata, in ${shown}, is damaged`,
+    `nothing was changed, because the newest metadata, in ${displayPath}, is damaged`,
     damage,
-    advice`${kafkats('recover', { dirs: [shown], flags: ['--from', 'OTHER'] })} repairs it from another node; to use an older copy instead, move this one away`,
+    advice`${kafkats('recover', { dirs: [displayPath], flags: ['--from', 'OTHER'] })} repairs it from another node; to use an older copy instead, move this one away`,
   )
 }
 
@@ -229,15 +236,15 @@ function lostEnd(copy: MetadataCopy, log: MetadataLog): CorruptBatchError | unde
   )
 }
 
-function staticQuorum({ path }: MetadataCopy, target: PartitionPath): InvalidArgumentError {
+function staticQuorumError({ path }: MetadataCopy, target: PartitionPath): InvalidArgumentError {
   const copy =
     path === target
       ? ''
-      : `replace ${target.shown} with a copy of ${path.shown}, which is newer, and `
+      : `replace ${target.displayPath} with a copy of ${path.displayPath}, which is newer, and `
   return new InvalidArgumentError(
     'the quorum is static, so the config names its voters, and the metadata log needs no repair',
     {
-      file: path.shown,
+      file: path.displayPath,
       hint: `${copy}name only this node in controller.quorum.voters on every node; keep the lost controllers off`,
     },
   )
@@ -247,12 +254,12 @@ function staticQuorum({ path }: MetadataCopy, target: PartitionPath): InvalidArg
  * Returns the identity and the listeners of the node as a voter. Outdated listeners are good
  * enough, because Kafka corrects them once it has elected the voter.
  */
-function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): OnlyVoter {
+function voterAt({ dir, displayPath, node: { fs } }: LogDirPath, log: MetadataLog): OnlyVoter {
   const { nodeId: id, directoryId } = logDirectoryAt(fs, dir).meta ?? {}
   if (id === undefined || directoryId === undefined) {
     throw new InvalidArgumentError(
-      `${shown} has no ${META_PROPERTIES_NAME} with a node id and a directory id`,
-      { file: shown, hint: FORMAT_HINT },
+      `${displayPath} has no ${META_PROPERTIES_NAME} with a node id and a directory id`,
+      { file: displayPath, hint: FORMAT_HINT },
     )
   }
   const own = ifIntact(() => readMetadataLog(fs, dir, { withoutQuorumState: true }))
@@ -261,13 +268,13 @@ function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): 
   if (known !== undefined) return { ...known, directoryId }
   // A controller's registration counts only if the directory has a metadata log. Otherwise it may
   // be another disk of the node, and Kafka does not start with two such logs.
-  const registered = fs.exists(join(dir, METADATA_FOLDER))
+  const registered = fs.exists(join(dir, METADATA_DIR_NAME))
     ? log.state.controllers.get(id)
     : undefined
   if (registered === undefined) {
     throw new InvalidArgumentError(
-      `the metadata knows no controller ${id} with the directory id of ${shown}`,
-      { file: shown, hint: FORMAT_HINT },
+      `the metadata knows no controller ${id} with the directory id of ${displayPath}`,
+      { file: displayPath, hint: FORMAT_HINT },
     )
   }
   return {

@@ -7,7 +7,7 @@ import { dirname } from 'node:path'
 import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
-import { unseenNotes } from '../../../sources/locate/metadata-copies.ts'
+import { absentCopyNotes } from '../../../sources/locate/metadata-copies.ts'
 import { findConflict, findDivergence } from '../../../sources/locate/metadata-history.ts'
 import { loadMetadata } from '../../../sources/start-checks/metadata-log.ts'
 import {
@@ -16,17 +16,21 @@ import {
   offsetOfFileName,
   OverlayFileSystem,
 } from '../../../storage/index.ts'
-import { backupsOf, shownBackup, isUnfinished } from '../../../sources/locate/backup-manifests.ts'
+import {
+  backupsOf,
+  backupDisplayPath,
+  isBackupUnfinished,
+} from '../../../sources/locate/backup-manifests.ts'
 import type { RepairResult } from '../result.ts'
 import { type RepairOptions, runRepair } from '../run.ts'
 import { withLocks } from '../locks.ts'
 import { draftRevival, writeRevival } from './files.ts'
-import { type PartitionOutlook, partitionOutlook } from './outlook.ts'
+import { type PartitionImpact, partitionImpact } from './outlook.ts'
 import { damagedCopy, type OnlyVoter, type RevivalPlan } from './plan.ts'
 
 const COMMAND = 'recover --only-voter'
 
-export interface RevivedQuorum extends PartitionOutlook {
+export interface RevivedQuorum extends PartitionImpact {
   readonly voter: OnlyVoter
   /** Whether the node was already the only voter, so that no record is appended. */
   readonly wasOnlyVoter: boolean
@@ -56,26 +60,26 @@ export interface QuorumRevival extends RepairResult {
 export function reviveQuorum(plan: RevivalPlan, options: RepairOptions): QuorumRevival {
   const { target, best, choice, voter, epoch, isOnlyVoter } = plan
   refuseHalfReplaced(plan)
-  const outlook = partitionOutlook(plan)
-  const losses = isOnlyVoter ? [] : lossesOf(plan, outlook)
+  const impact = partitionImpact(plan)
+  const losses = isOnlyVoter ? [] : lossesOf(plan, impact)
   if (losses.length > 0 && !options.dryRun && options.acceptLoss !== true) {
     throw new LossNotAcceptedError(`${losses.join('; ')}; nothing was changed`, {
-      file: target.shown,
+      file: target.displayPath,
       hint: 'give --from the copies of all other nodes, brokers included; --dry-run shows the plan, and --accept-loss carries it out',
     })
   }
   const warnings = [
     ...choice.notes,
-    ...unseenNotes({ copies: choice.copies.concat(plan.outdated ?? []), log: choice.log }),
+    ...absentCopyNotes({ copies: choice.copies.concat(plan.outdated ?? []), log: choice.log }),
   ]
   return {
     ...repairLog(plan, options),
     quorum: {
       voter,
       wasOnlyVoter: isOnlyVoter,
-      source: best.path.shown,
+      source: best.path.displayPath,
       epoch,
-      ...outlook,
+      ...impact,
       warnings,
       losses,
     },
@@ -114,7 +118,7 @@ function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
 
 function lossesOf(
   { choice, best, outdated }: RevivalPlan,
-  { newerThanMetadata }: PartitionOutlook,
+  { newerThanMetadata }: PartitionImpact,
 ): string[] {
   const rivals = [...choice.conflicts.keys()].filter(
     ({ contents }) => contents.log?.state.topics.size !== 0,
@@ -131,9 +135,9 @@ function lossesOf(
     ...(newerThanMetadata.length === 0
       ? []
       : [
-          `the metadata of ${best.path.shown} is older than the topic or the last leader epoch of ${namesText(newerThanMetadata)}`,
+          `the metadata of ${best.path.displayPath} is older than the topic or the last leader epoch of ${namesText(newerThanMetadata)}`,
         ]),
-    ...rivals.map(({ path }) => `the other history of ${path.shown} is given up`),
+    ...rivals.map(({ path }) => `the other history of ${path.displayPath} is given up`),
   ]
 }
 
@@ -142,19 +146,19 @@ function lossesOf(
  * half-replaced log looks like an older copy, so the repair may continue only if the best copy is
  * at least as long as the one that was being written.
  */
-function refuseHalfReplaced({ target: { fs, dir, shown }, log }: RevivalPlan): void {
+function refuseHalfReplaced({ target: { fs, dir, displayPath }, log }: RevivalPlan): void {
   const unfinished = (fs.exists(dir) ? backupsOf(fs, dir) : []).find(
     ({ backupDir, manifest: { command, after } }) =>
       command === COMMAND &&
-      isUnfinished(fs, backupDir) &&
+      isBackupUnfinished(fs, backupDir) &&
       (offsetOfFileName(after?.file ?? '') ?? 0n) > log.endOffset,
   )
   if (unfinished === undefined) return
   throw new InvalidArgumentError(
-    `an earlier repair of ${shown} with newer metadata was interrupted`,
+    `an earlier repair of ${displayPath} with newer metadata was interrupted`,
     {
-      file: shown,
-      hint: `give the same --from again, or undo it with "kafkats restore ${shellQuoted(shownBackup({ dir, shown }, unfinished.backupDir))}"`,
+      file: displayPath,
+      hint: `give the same --from again, or undo it with "kafkats restore ${shellQuoted(backupDisplayPath({ dir, displayPath }, unfinished.backupDir))}"`,
     },
   )
 }

@@ -7,7 +7,7 @@ import { bestEffort } from '../../../base/machine-failure.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
 import { checkpointedEnd, lostPartitions } from '../../../sources/losses/lost-partitions.ts'
-import { extentOf } from '../../../sources/locate/replica-extent.ts'
+import { replicaExtentOf } from '../../../sources/locate/replica-extent.ts'
 import {
   type PartitionPath,
   partitionPath,
@@ -22,27 +22,27 @@ import { type LostDirectory, needsRebuilding } from './rebuild.ts'
  * (`from`). It treats them as one cluster, whether the user named whole log directories or single
  * partitions.
  */
-export class ClusterView {
+export class RefillCluster {
   readonly #source: Source
-  readonly #roots: Source
+  readonly #logDirSource: Source
 
   constructor(source: Source, from: Source) {
     const ofBrokers = from.named
-      .flatMap(rootOf)
-      .filter((root) => !from.fs.exists(join(root, MIRROR_NAME)))
-    const roots = [...new Set([...source.named.flatMap(rootOf), ...ofBrokers])]
+      .flatMap(logDirOf)
+      .filter((logDir) => !from.fs.exists(join(logDir, MIRROR_NAME)))
+    const logDirs = [...new Set([...source.named.flatMap(logDirOf), ...ofBrokers])]
     this.#source = source
     // Unreadable log directories are left out, because a user may be allowed to read a partition
     // but not to list its log directory.
-    this.#roots = new Source(
+    this.#logDirSource = new Source(
       from.fs,
-      roots.filter((root) => bestEffort(() => from.fs.list(root))),
+      logDirs.filter((logDir) => bestEffort(() => from.fs.list(logDir))),
     )
-    const { layouts } = this.#roots
-    for (const { root = '', node } of [source, from].flatMap(({ named }) =>
+    const { layouts } = this.#logDirSource
+    for (const { logDir = '', node } of [source, from].flatMap(({ named }) =>
       named.flatMap(partitionsAt),
     )) {
-      const cluster = layouts.get(root)
+      const cluster = layouts.get(logDir)
       if (cluster !== undefined) node?.join(cluster)
     }
   }
@@ -50,16 +50,18 @@ export class ClusterView {
   /** Returns the chosen partitions whose directories are gone or emptied, and must be rebuilt. */
   lostDirectories(): LostDirectory[] {
     const source = this.#source
-    const lost = new Map(lostPartitions(this.#roots).map((each) => [each.path.dir, each]))
+    const lost = new Map(lostPartitions(this.#logDirSource).map((each) => [each.path.dir, each]))
     const present = source.named.flatMap(partitionsAt)
     // The paths are built again, so that they are displayed under the name that the user gave their
     // log directory.
     const gone = source.named
       .filter((found) => found.kind === 'data-root')
-      .flatMap(({ dir, shown }) =>
+      .flatMap(({ dir, displayPath }) =>
         [...lost.values()]
-          .filter(({ path }) => path.root === dir)
-          .map(({ path }) => partitionPath(source.fs, path.dir, join(shown, path.name), path.node)),
+          .filter(({ path }) => path.logDir === dir)
+          .map(({ path }) =>
+            partitionPath(source.fs, path.dir, join(displayPath, path.name), path.node),
+          ),
       )
     return [...new Map([...gone, ...present].map((path) => [path.dir, path])).values()]
       .filter((path) => isChosen(source, path) && needsRebuilding(path))
@@ -79,9 +81,11 @@ export class ClusterView {
     target: PartitionPath,
     copies: readonly PartitionPath[],
   ): (copy: PartitionPath) => IsrMembership {
-    const isIn = ({ roots }: ClusterPaths, { root }: PartitionPath): boolean =>
-      roots.some(({ dir }) => dir === root)
-    const cluster = this.#roots.clusters.find((each) => copies.some((copy) => isIn(each, copy)))
+    const isIn = ({ logDirs }: ClusterPaths, { logDir }: PartitionPath): boolean =>
+      logDirs.some(({ dir }) => dir === logDir)
+    const cluster = this.#logDirSource.clusters.find((each) =>
+      copies.some((copy) => isIn(each, copy)),
+    )
     const topic = cluster?.layout.topic(target.topic)
     if (cluster === undefined || topic === undefined) return () => 'unknown'
     const replicas = copies.filter(
@@ -92,14 +96,14 @@ export class ClusterView {
     )
     const isrOf = isrMembership(
       topic.partitions.get(target.partition),
-      replicas.map((each) => extentOf(each)),
+      replicas.map((each) => replicaExtentOf(each)),
     )
     return (copy) => (replicas.includes(copy) ? isrOf(copy.node?.nodeId) : 'unknown')
   }
 }
 
-function rootOf(found: ResolvedPath): string[] {
+function logDirOf(found: ResolvedPath): string[] {
   return found.kind === 'data-root'
     ? [found.dir]
-    : partitionsAt(found).flatMap(({ root }) => root ?? [])
+    : partitionsAt(found).flatMap(({ logDir }) => logDir ?? [])
 }

@@ -4,9 +4,9 @@
  * not lost.
  */
 import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
-import { type Examined, type Hole, holesOf, isDamage } from './holes.ts'
-import type { Replica } from './replica.ts'
-import { Survey } from './survey.ts'
+import { type ExaminedLog, type Hole, holesOf, needsFilling } from './holes.ts'
+import type { LogCopy } from './replica.ts'
+import { LogSurvey } from './survey.ts'
 
 /** The range of offsets that a log should have, and the damaged places in it. */
 interface Covered extends OffsetSpan {
@@ -19,19 +19,21 @@ interface Covered extends OffsetSpan {
  * asked about.
  */
 export class Coverage {
-  readonly #config: Examined['options']['config']
-  readonly #known = new Map<Replica, Covered>()
+  readonly #config: ExaminedLog['options']['config']
+  readonly #known = new Map<LogCopy, Covered>()
 
-  constructor({ config }: Examined['options']) {
+  constructor({ config }: ExaminedLog['options']) {
     this.#config = config
   }
 
-  of(log: Replica): Covered {
+  of(log: LogCopy): Covered {
     let covered = this.#known.get(log)
     if (covered === undefined) {
-      const survey = new Survey(log)
+      const survey = new LogSurvey(log)
       const options = { fs: log.fs, config: this.#config }
-      const damage = holesOf({ log, former: log.former, survey, options }).filter(isDamage)
+      const damage = holesOf({ log, expectedLog: log.expectedLog, survey, options }).filter(
+        needsFilling,
+      )
       const [base = 0n] = log.bases
       const first = damage[0]?.from ?? base
       covered = {
@@ -49,13 +51,13 @@ export class Coverage {
    * Whether the log covers this range without damage, so that any offset which it lacks there was
    * removed on purpose.
    */
-  isIntact(log: Replica, { from, to }: OffsetSpan): boolean {
+  isIntact(log: LogCopy, { from, to }: OffsetSpan): boolean {
     if (log.isr === 'unknown' && log.hasMissed(from, to)) return false
-    const its = this.of(log)
+    const covered = this.of(log)
     return (
-      its.from <= from &&
-      its.to >= to &&
-      !its.damage.some((hole) => hole.from < to && hole.to > from)
+      covered.from <= from &&
+      covered.to >= to &&
+      !covered.damage.some((hole) => hole.from < to && hole.to > from)
     )
   }
 }

@@ -16,12 +16,12 @@ import {
   timeIndexFileName,
 } from '../../../storage/index.ts'
 import type { OffsetRange } from '../offset-set.ts'
-import type { Examined, Hole } from './holes.ts'
+import type { ExaminedLog, Hole } from './holes.ts'
 import type { Remains } from './remains.ts'
 import type { PlacedBatch } from './replica.ts'
 
 /** Consecutive batches in one file of another log that are copied into one segment. */
-export interface Run {
+export interface BatchRun {
   /** The base offset of the segment that receives the batches. */
   readonly segment: bigint
   readonly first: PlacedBatch
@@ -31,7 +31,7 @@ export interface Run {
   crc: number
 }
 
-export function runOf(batch: PlacedBatch, segment: bigint): Run {
+export function batchRunOf(batch: PlacedBatch, segment: bigint): BatchRun {
   const { endOffset, size: bytes, view } = batch
   return { segment, first: batch, endOffset, bytes, crc: crc32c(view.buffer) }
 }
@@ -40,8 +40,8 @@ export function runOf(batch: PlacedBatch, segment: bigint): Run {
  * Places batches into a hole at the segments and positions that they must have had, and checks that
  * against the damaged bytes and the surviving indexes. Batches must be added in offset order.
  */
-export class Filling {
-  readonly runs: Run[] = []
+export class HoleLayout {
+  readonly runs: BatchRun[] = []
   /**
    * The reason why these cannot be the original batches, worded to follow the name of their log in
    * a message. It is undefined while nothing contradicts them.
@@ -51,7 +51,7 @@ export class Filling {
   overflows = false
   /** Whether an index entry confirms the position of a batch beyond the damaged bytes. */
   isIndexed = false
-  readonly #examined: Examined
+  readonly #examined: ExaminedLog
   readonly #hole: Hole
   readonly #remains: Remains | undefined
   /** The offsets in the hole at which a segment may have begun, in descending order. */
@@ -61,7 +61,7 @@ export class Filling {
   readonly #lacking: OffsetRange[] = []
   readonly #config: LogConfig
   /** The byte positions that recovery will put into the indexes of the current segment. */
-  #indexed: number[]
+  #indexedPositions: number[]
   #hasSkipped = false
   #segment: bigint
   #position: number
@@ -71,25 +71,25 @@ export class Filling {
    * @param remains the damaged bytes of the hole. It is omitted if the batches are known not to be
    * the original ones, and `problem` is then meaningless.
    */
-  constructor(examined: Examined, hole: Hole, remains?: Remains) {
-    const { former, options } = examined
+  constructor(examined: ExaminedLog, hole: Hole, remains?: Remains) {
+    const { expectedLog, options } = examined
     this.#examined = examined
     this.#hole = hole
     this.#remains = remains
-    this.#bases = (hole.model?.bases ?? [...former.lostBases, ...former.snapshots])
+    this.#bases = (hole.model?.bases ?? [...expectedLog.lostBases, ...expectedLog.snapshots])
       .filter((base) => base >= hole.from && base > hole.segment && base < hole.to)
       .sort((a, b) => (a > b ? -1 : 1))
     this.#config = parseLogConfig(options.config)
-    this.#indexed =
+    this.#indexedPositions =
       hole.where === 'inside'
         ? []
-        : former
+        : expectedLog
             .segment(hole.segment)
             .entries.map(({ position }) => position)
             .filter((at) => at < hole.position)
     this.#segmentBytes = hole.model
       ? Infinity
-      : Math.max(former.largestBytes, this.#config.segmentBytes)
+      : Math.max(expectedLog.largestBytes, this.#config.segmentBytes)
     this.#segment = hole.segment
     this.#position = hole.position
     this.#nextOffset = hole.from
@@ -108,7 +108,7 @@ export class Filling {
   /** The offsets that are still missing, without those below the log start. */
   get lacking(): OffsetRange[] {
     const { to, isLoss } = this.#hole
-    const { logStartOffset } = this.#examined.former
+    const { logStartOffset } = this.#examined.expectedLog
     const isExact = !isLoss && !this.overflows && !this.isInDamage
     const rest = isExact ? [] : [{ firstOffset: this.#nextOffset, lastOffset: to - 1n }]
     return [...this.#lacking, ...rest]
@@ -141,9 +141,9 @@ export class Filling {
       run.endOffset = endOffset
       run.bytes += size
       run.crc = crc32c(batch.view.buffer, run.crc)
-    } else this.runs.push(runOf(batch, this.#segment))
-    if (this.#position - (this.#indexed.at(-1) ?? 0) > this.#config.indexIntervalBytes)
-      this.#indexed.push(this.#position)
+    } else this.runs.push(batchRunOf(batch, this.#segment))
+    if (this.#position - (this.#indexedPositions.at(-1) ?? 0) > this.#config.indexIntervalBytes)
+      this.#indexedPositions.push(this.#position)
     this.#position += size
     this.#nextOffset = endOffset
   }
@@ -158,9 +158,9 @@ export class Filling {
     const excess = this.#position + batch.size - end
     if (verdict === 'other') this.problem ??= `has another batch at offset ${batch.baseOffset}`
     if (excess > 0 && verdict === undefined) {
-      const indexed = this.#examined.former.segment(segment).entries.at(-1)?.position ?? 0
+      const indexed = this.#examined.expectedLog.segment(segment).entries.at(-1)?.position ?? 0
       const mayBeCut = where !== 'inside' && (this.#hasShifted || indexed >= end)
-      if (!mayBeCut) this.#exceeds(batch)
+      if (!mayBeCut) this.#reportExcess(batch)
     }
     this.overflows ||= excess > 0
     // An exact fit is no proof at the damaged end of a segment. More may be lost after it, so later
@@ -177,15 +177,15 @@ export class Filling {
    */
   #extend(batch: PlacedBatch): false {
     const { where, isLoss } = this.#hole
-    if (where === 'inside' || !(isLoss || this.overflows)) this.#exceeds(batch)
+    if (where === 'inside' || !(isLoss || this.overflows)) this.#reportExcess(batch)
     this.overflows = true
     const base = this.#newBase(batch)
-    if (base !== undefined) [this.#segment, this.#position, this.#indexed] = [base, 0, []]
+    if (base !== undefined) [this.#segment, this.#position, this.#indexedPositions] = [base, 0, []]
     if (this.#hole.model === undefined) this.#checkIndexes(batch)
     return false
   }
 
-  #exceeds({ baseOffset }: PlacedBatch): void {
+  #reportExcess({ baseOffset }: PlacedBatch): void {
     this.problem ??= `has more at offset ${baseOffset} than the damaged bytes held, and that may be deleted records`
   }
 
@@ -207,13 +207,13 @@ export class Filling {
    * the current one.
    */
   #newBase({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): bigint | undefined {
-    const { former } = this.#examined
+    const { expectedLog } = this.#examined
     const { segment, end, where } = this.#hole
     // A lost first segment is named after the log start offset, which may lie inside a batch.
     if (baseOffset < this.#segment) return baseOffset
     let known: bigint | undefined
     while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
-    const { endOffset: indexedEnd, newest } = former.segment(this.#segment)
+    const { endOffset: indexedEnd, newest } = expectedLog.segment(this.#segment)
     if (baseOffset < indexedEnd && this.#hole.model === undefined) return undefined
     if (known !== undefined && known >= this.#nextOffset) return known
     const grown = this.#position + size
@@ -223,11 +223,11 @@ export class Filling {
       where === 'segment-end' &&
       this.#segment === segment &&
       this.#position === end &&
-      (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > former.largestBytes)
+      (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > expectedLog.largestBytes)
     // The time index reserves its last slot for the entry that is written when the segment rolls.
     const isIndexFull =
       this.#hole.model === undefined &&
-      (this.#indexed.length + 2) * TIME_INDEX_ENTRY_BYTES > this.#config.segmentIndexBytes
+      (this.#indexedPositions.length + 2) * TIME_INDEX_ENTRY_BYTES > this.#config.segmentIndexBytes
     const isFull = this.#position > 0 && (wasWhole || isIndexFull || grown > this.#segmentBytes)
     return isFull || endOffset - this.#segment > MAX_OFFSET_DELTA ? baseOffset : undefined
   }
@@ -238,7 +238,7 @@ export class Filling {
    */
   #checkIndexes({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): void {
     const position = this.#position
-    const { entries, newest } = this.#examined.former.segment(this.#segment)
+    const { entries, newest } = this.#examined.expectedLog.segment(this.#segment)
     const entry = entries[countWhile(entries.length, (i) => (entries[i]?.position ?? 0) < position)]
     const contradicts = (name: string): void => {
       this.problem ??= `has batches up to offset ${endOffset - 1n} that do not fit ${name}`

@@ -8,18 +8,18 @@ import { basename } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
-import { parsePartitionFolder } from '../../../storage/index.ts'
+import { parsePartitionDir } from '../../../storage/index.ts'
 import type { Hole } from './holes.ts'
-import { haveSameRecords, type PlacedBatch, type Replica } from './replica.ts'
+import { haveSameRecords, type PlacedBatch, type LogCopy } from './replica.ts'
 
 /** Checks that the other log may be the same partition, by its topic id and partition number. */
 export function identityProblem(
-  log: Pick<Replica, 'dir' | 'topicId'>,
-  other: Replica,
+  log: Pick<LogCopy, 'dir' | 'topicId'>,
+  other: LogCopy,
 ): string | undefined {
   if (differ(log.topicId, other.topicId)) return `has topic id ${other.topicId}, not ${log.topicId}`
-  const [own, its] = [log, other].map(({ dir }) => parsePartitionFolder(basename(dir))?.partition)
-  return differ(own, its) ? `is partition ${its}, not ${own}` : undefined
+  const [own, theirs] = [log, other].map(({ dir }) => parsePartitionDir(basename(dir))?.partition)
+  return differ(own, theirs) ? `is partition ${theirs}, not ${own}` : undefined
 }
 
 function differ<T>(a: T | undefined, b: T | undefined): boolean {
@@ -32,7 +32,7 @@ function differ<T>(a: T | undefined, b: T | undefined): boolean {
  * decide. If they have none in common, both need a topic id, and the damaged log needs leader
  * epochs.
  */
-export function historyProblem(log: Replica, other: Replica, hole: Hole): string | undefined {
+export function historyProblem(log: LogCopy, other: LogCopy, hole: Hole): string | undefined {
   if (other === hole.model) return undefined
   const { before, after } = hole
   const [otherStart = 0n] = other.bases
@@ -91,7 +91,7 @@ function compare(
  * Checks that the leader epoch of a batch from another log fits the hole: it must match the
  * checkpoint, or without one the batches on both sides.
  */
-export function epochProblem(log: Replica, hole: Hole, batch: PlacedBatch): string | undefined {
+export function epochProblem(log: LogCopy, hole: Hole, batch: PlacedBatch): string | undefined {
   const { epoch, baseOffset } = batch
   const [before, after] = [hole.before, hole.after].map((each) =>
     each?.hasFalseEpoch === false ? each.epoch : undefined,

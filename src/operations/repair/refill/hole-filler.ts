@@ -12,12 +12,12 @@ import { ifIntact } from '../../../base/machine-failure.ts'
 import { targetCompaction } from '../compacted.ts'
 import type { OffsetRange } from '../offset-set.ts'
 import { Coverage } from './coverage.ts'
-import { Filling, type Run } from './filling.ts'
+import { HoleLayout, type BatchRun } from './filling.ts'
 import { epochProblem, historyProblem } from './history.ts'
-import { erasedBases, type Examined, type Hole } from './holes.ts'
+import { erasedBases, type ExaminedLog, type Hole } from './holes.ts'
 import { keepsLatestValues } from './latest-values.ts'
 import { Remains } from './remains.ts'
-import type { PlacedBatch, Replica } from './replica.ts'
+import type { PlacedBatch, LogCopy } from './replica.ts'
 
 /**
  * The content that replaces the bytes from `position` to `end` of a segment, and may continue in
@@ -25,7 +25,7 @@ import type { PlacedBatch, Replica } from './replica.ts'
  * supply.
  */
 export interface Fill extends Pick<Hole, 'segment' | 'position' | 'end' | 'isTail'> {
-  readonly runs: readonly Run[]
+  readonly runs: readonly BatchRun[]
   readonly lacking: readonly OffsetRange[]
   /**
    * The ranges in which the source has removed records on purpose. It is present only if the
@@ -40,31 +40,31 @@ export interface Fill extends Pick<Hole, 'segment' | 'position' | 'end' | 'isTai
   /**
    * A replica outside the ISR that supplied batches which nothing proves to be the original ones.
    */
-  readonly staleSource?: Replica | undefined
+  readonly staleSource?: LogCopy | undefined
 }
 
 /** A fill, and the logs from which it was made. */
 interface Attempt {
   readonly fill: Fill
-  readonly logs: readonly Replica[]
+  readonly logs: readonly LogCopy[]
 }
 
 /** Chooses the batches of other logs that fill the holes of one. */
 export class HoleFiller {
   /** The reason why a log was not used for some hole, worded to follow its name in a message. */
-  readonly problems = new Map<Replica, string>()
+  readonly problems = new Map<LogCopy, string>()
   /** The logs whose history differs from that of the damaged log at some hole. */
-  readonly diverged = new Set<Replica>()
-  readonly #examined: Examined
-  readonly #others: readonly Replica[]
+  readonly diverged = new Set<LogCopy>()
+  readonly #examined: ExaminedLog
+  readonly #others: readonly LogCopy[]
   readonly #holes: readonly Hole[]
   readonly #coverage: Coverage
   readonly #keepsValues = new Map<string, boolean>()
 
   /** @param holes all holes that are to be filled, in offset order */
   constructor(
-    examined: Examined,
-    others: readonly Replica[],
+    examined: ExaminedLog,
+    others: readonly LogCopy[],
     holes: readonly Hole[],
     coverage = new Coverage(examined.options),
   ) {
@@ -84,7 +84,7 @@ export class HoleFiller {
     )
     return closeAfter(new Remains(log, found), (remains) => {
       const hole = found.where === 'log-end' ? this.#withLastBatches(found, others, remains) : found
-      const { lacking } = new Filling(this.#examined, hole, remains)
+      const { lacking } = new HoleLayout(this.#examined, hole, remains)
       let best: Fill = { ...hole, runs: [], lacking }
       for (const tier of tiersOf(others, hole)) {
         for (const fill of this.#candidates(hole, tier, remains)) {
@@ -102,7 +102,7 @@ export class HoleFiller {
    */
   *#candidates(
     hole: Hole,
-    others: readonly Replica[],
+    others: readonly LogCopy[],
     remains: Remains,
   ): Generator<Fill | undefined, void> {
     const choices = [...others.map((other) => [other]), ...(others.length > 1 ? [others] : [])]
@@ -119,9 +119,9 @@ export class HoleFiller {
     const { log, options } = this.#examined
     const isCompacted =
       targetCompaction(log, options) !== undefined ||
-      [log, ...others].some(({ former }) => hole.from < (former.cleanedTo ?? 0n))
+      [log, ...others].some(({ expectedLog }) => hole.from < (expectedLog.cleanedTo ?? 0n))
     if (isCompacted && hole.model === undefined)
-      for (const other of others) yield this.#compactedOtherwise(hole, other)
+      for (const other of others) yield this.#fillFromOtherCompaction(hole, other)
     else for (const attempt of attempts) yield this.#withoutRemoved(hole, attempt)
   }
 
@@ -137,13 +137,13 @@ export class HoleFiller {
     if (hole.model === undefined && !fillsHole) return undefined
     // A log proves nothing if some of its batches were refused or skipped, because it does not
     // really lack them.
-    const isHeldBack = (other: Replica): boolean =>
+    const hasSkippedBatches = (other: LogCopy): boolean =>
       this.problems.has(other) ||
       (other.isr === 'out' &&
         logs.length < this.#others.length &&
         this.#others.some(({ isr }) => isr === 'in'))
     const witnesses = logs.filter(
-      (other) => (other.isr !== 'unknown' || hole.model !== undefined) && !isHeldBack(other),
+      (other) => (other.isr !== 'unknown' || hole.model !== undefined) && !hasSkippedBatches(other),
     )
     const isRemoved = (from: bigint, to: bigint): boolean =>
       witnesses.some((other) => this.#coverage.isIntact(other, { from, to }))
@@ -163,31 +163,31 @@ export class HoleFiller {
    * Returns a fill from a log that is compacted differently, if every key keeps its latest value.
    * Replicas roll at different offsets, so their cleaners seldom get equally far.
    */
-  #compactedOtherwise(hole: Hole, other: Replica): Fill | undefined {
-    const { log, former } = this.#examined
-    const [own = 0n, its = 0n] = [former.cleanedTo, other.former.cleanedTo]
-    const isComparable = other.isr !== 'unknown' || (own > 0n && its > 0n)
+  #fillFromOtherCompaction(hole: Hole, other: LogCopy): Fill | undefined {
+    const { log, expectedLog } = this.#examined
+    const [own = 0n, theirs = 0n] = [expectedLog.cleanedTo, other.expectedLog.cleanedTo]
+    const isComparable = other.isr !== 'unknown' || (own > 0n && theirs > 0n)
     if (!isComparable || (hole.removal === 'erase' && erasedBases(other).length === 0))
       return undefined
-    const from = highest(hole.from, former.logStartOffset)
+    const from = highest(hole.from, expectedLog.logStartOffset)
     if (!this.#coverage.isIntact(other, { from, to: hole.to })) return undefined
-    const filling = new Filling(this.#examined, hole)
-    for (const batch of this.#batches(hole, [other])) filling.add(batch)
-    const { runs } = filling
+    const layout = new HoleLayout(this.#examined, hole)
+    for (const batch of this.#batches(hole, [other])) layout.add(batch)
+    const { runs } = layout
     // Batches beyond the size of the damaged bytes may hold records that were erased here.
-    if (this.diverged.has(other) || (!hole.isLoss && filling.overflows)) return undefined
+    if (this.diverged.has(other) || (!hole.isLoss && layout.overflows)) return undefined
     if (hole.where === 'log-end' && runs.at(-1)?.endOffset !== hole.to) return undefined
     // The cleaner's checkpoint is lowered only if it is not beyond the hole, because it would
     // otherwise leave the gaps of later segments unexplained.
-    const dirtyFrom = highest(its, hole.segment)
+    const dirtyFrom = highest(theirs, hole.segment)
     const cleanedTo = own <= hole.to && dirtyFrom < own ? dirtyFrom : own
     const ownEnd = highest(0n, this.#examined.survey.gaps.at(-1)?.from, this.#holes.at(-1)?.to)
-    const { to: itsEnd } = this.#coverage.of(other)
-    const endOffset = lowest(ownEnd, itsEnd)
+    const { to: theirEnd } = this.#coverage.of(other)
+    const endOffset = lowest(ownEnd, theirEnd)
     const key = `${cleanedTo} ${other.dir}`
     const keepsValues =
       this.#keepsValues.get(key) ??
-      (endOffset >= highest(own, its) &&
+      (endOffset >= highest(own, theirs) &&
         ifIntact(() =>
           keepsLatestValues({ log, other, holes: this.#holes, endOffset, cleanedTo }),
         ) === true)
@@ -199,14 +199,14 @@ export class HoleFiller {
       ...hole,
       runs,
       lacking: [],
-      omitted: filling.lacking,
+      omitted: layout.lacking,
       staleSource: staleSourceOf(runs),
       ...(cleanedTo < own && { cleanedTo }),
     }
   }
 
   /** Returns whether there is no problem. Otherwise it records the log as diverged. */
-  #admits(other: Replica, problem: string | undefined): boolean {
+  #admits(other: LogCopy, problem: string | undefined): boolean {
     if (problem === undefined) return true
     this.diverged.add(other)
     this.#refuse(other, problem)
@@ -217,9 +217,10 @@ export class HoleFiller {
    * Extends a hole at the log end over the batches that can be recognized in its damaged bytes.
    * These bytes prove that the batches existed, even if no other file has their offsets.
    */
-  #withLastBatches(hole: Hole, others: readonly Replica[], remains: Remains): Hole {
+  #withLastBatches(hole: Hole, others: readonly LogCopy[], remains: Remains): Hole {
     const { from, end, isTail, segment } = hole
-    const wasClosed = from > segment && positionAmong(this.#examined.former.snapshots, from) >= 0
+    const wasClosed =
+      from > segment && positionAmong(this.#examined.expectedLog.snapshots, from) >= 0
     const heldBatch = end > hole.position && !isTail && !wasClosed
     let to = highest(hole.to, heldBatch ? from + 1n : from)
     let { position } = hole
@@ -238,18 +239,18 @@ export class HoleFiller {
    */
   #attempt(
     hole: Hole,
-    logs: readonly Replica[],
+    logs: readonly LogCopy[],
     remains: Remains,
     onlyRecognized: boolean,
   ): Fill | undefined {
-    const filling = new Filling(this.#examined, hole, remains)
+    const layout = new HoleLayout(this.#examined, hole, remains)
     const mayBeNew = hole.isLoss && !onlyRecognized
     for (const batch of this.#batches(hole, logs, mayBeNew && hole.removal === undefined)) {
-      if (onlyRecognized && !filling.isInDamage) break
-      if (!onlyRecognized || filling.recognizes(batch)) filling.add(batch)
-      if (filling.problem !== undefined) return this.#refuse(batch.replica, filling.problem)
+      if (onlyRecognized && !layout.isInDamage) break
+      if (!onlyRecognized || layout.recognizes(batch)) layout.add(batch)
+      if (layout.problem !== undefined) return this.#refuse(batch.replica, layout.problem)
     }
-    const { runs, lacking, overflows } = filling
+    const { runs, lacking, overflows } = layout
     const fill = {
       ...hole,
       runs,
@@ -257,7 +258,7 @@ export class HoleFiller {
       staleSource: mayBeNew && overflows ? staleSourceOf(runs) : undefined,
     }
     if (hole.removal === undefined || !overflows || onlyRecognized) return fill
-    const unlike = logs.find((other) => !this.#hasRemovedAlike(other, hole, filling))
+    const unlike = logs.find((other) => !this.#hasRemovedAlike(other, hole, layout))
     if (unlike !== undefined) {
       const by = hole.removal === 'erase' ? '"erase"' : 'compaction'
       return this.#refuse(
@@ -270,7 +271,7 @@ export class HoleFiller {
     return isWhole ? { ...fill, lacking: [] } : fill
   }
 
-  #refuse(other: Replica, problem: string): undefined {
+  #refuse(other: LogCopy, problem: string): undefined {
     if (!this.problems.has(other)) this.problems.set(other, problem)
   }
 
@@ -279,14 +280,14 @@ export class HoleFiller {
    * `erase`. If the size of the missing part is unknown, this check is all that keeps deleted
    * records from coming back.
    */
-  #hasRemovedAlike(other: Replica, hole: Hole, filling: Filling): boolean {
-    const [own, its] = [this.#examined.former, other.former]
+  #hasRemovedAlike(other: LogCopy, hole: Hole, layout: HoleLayout): boolean {
+    const [own, theirs] = [this.#examined.expectedLog, other.expectedLog]
     const { removal } = hole
-    const hasRemoved = (): boolean => filling.lacksRecords && this.#coverage.isIntact(other, hole)
+    const hasRemoved = (): boolean => layout.lacksRecords && this.#coverage.isIntact(other, hole)
     if (removal === 'erase') return erasedBases(other).length > 0 || hasRemoved()
-    if (own.cleanedTo !== undefined && its.root !== undefined)
-      return own.cleanedTo === its.cleanedTo
-    return removal === 'possible-compaction' || filling.isIndexed || hasRemoved()
+    if (own.cleanedTo !== undefined && theirs.logDirState !== undefined)
+      return own.cleanedTo === theirs.cleanedTo
+    return removal === 'possible-compaction' || layout.isIndexed || hasRemoved()
   }
 
   /**
@@ -295,10 +296,10 @@ export class HoleFiller {
    */
   #isOverruled({ replica, baseOffset: from, endOffset: to }: PlacedBatch): boolean {
     const inSync = this.#others.filter((other) => other.isr === 'in' && !this.problems.has(other))
-    const deleter = inSync.find(({ former }) => to <= former.logStartOffset)
+    const deleter = inSync.find(({ expectedLog }) => to <= expectedLog.logStartOffset)
     if (deleter === undefined)
       return inSync.some((other) => this.#coverage.isIntact(other, { from, to }))
-    this.#refuse(replica, `is not in sync, and has records that ${deleter.shown} has deleted`)
+    this.#refuse(replica, `is not in sync, and has records that ${deleter.displayPath} has deleted`)
     return true
   }
 
@@ -308,7 +309,7 @@ export class HoleFiller {
    */
   *#batches(
     hole: Hole,
-    logs: readonly Replica[],
+    logs: readonly LogCopy[],
     followsIsr = false,
   ): Generator<PlacedBatch, void> {
     const walks = logs.map((other) => this.#batchesOf(other, hole, followsIsr))
@@ -316,7 +317,7 @@ export class HoleFiller {
       const heads = walks.map((walk) => walk.next().value ?? undefined)
       // A batch that directly follows the previous one of its own log is preferred, because any
       // other may have false offsets.
-      const ends = new Map<Replica, bigint>()
+      const ends = new Map<LogCopy, bigint>()
       const skips = ({ replica, baseOffset }: PlacedBatch): number =>
         Number(baseOffset !== (ends.get(replica) ?? hole.from))
       for (;;) {
@@ -343,13 +344,13 @@ export class HoleFiller {
     }
   }
 
-  *#batchesOf(other: Replica, hole: Hole, followsIsr: boolean): Generator<PlacedBatch, void> {
+  *#batchesOf(other: LogCopy, hole: Hole, followsIsr: boolean): Generator<PlacedBatch, void> {
     const { log } = this.#examined
     const isStart = hole.before === undefined && positionAmong(log.bases, hole.segment) < 0
     for (const batch of other.batches(hole.from, hole.to)) {
       if (batch.endOffset > hole.to || (batch.baseOffset < hole.from && !isStart)) continue
       const problem = epochProblem(log, hole, batch)
-      if (problem !== undefined && !other.believesEpoch(batch)) continue
+      if (problem !== undefined && !other.hasPlausibleEpoch(batch)) continue
       if (!this.#admits(other, problem)) return
       if (!followsIsr || other.isr !== 'out' || !this.#isOverruled(batch)) yield batch
     }
@@ -360,7 +361,7 @@ export class HoleFiller {
  * Returns the sets of logs to try, with the in-sync replicas first. If only damaged bytes are to be
  * replaced, the ISR does not matter, because those bytes show which batches they were.
  */
-function tiersOf(others: readonly Replica[], { isLoss }: Hole): (readonly Replica[])[] {
+function tiersOf(others: readonly LogCopy[], { isLoss }: Hole): (readonly LogCopy[])[] {
   if (!isLoss) return [others]
   const tiers = [
     others.filter(({ isr }) => isr === 'in'),
@@ -370,11 +371,11 @@ function tiersOf(others: readonly Replica[], { isLoss }: Hole): (readonly Replic
   return tiers.filter(({ length }, i) => length > (tiers[i - 1]?.length ?? 0))
 }
 
-function staleSourceOf(runs: readonly Run[]): Replica | undefined {
+function staleSourceOf(runs: readonly BatchRun[]): LogCopy | undefined {
   return runs.find(({ first }) => first.replica.isr === 'out')?.first.replica
 }
 
-function bytesOf(runs: readonly Run[]): number {
+function bytesOf(runs: readonly BatchRun[]): number {
   return runs.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 

@@ -8,12 +8,12 @@ import { highest } from '../../../base/collections/highest.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import { LOG_SUFFIX, offsetsOfFiles } from '../../../storage/index.ts'
 import type { Absence } from '../../../sources/losses/absence.ts'
-import type { FormerLog } from '../../../sources/locate/former-log.ts'
+import type { ExpectedLog } from '../../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../../sources/losses/missing-offsets.ts'
-import { backupFoldersOf, readManifest } from '../../../sources/locate/backup-manifests.ts'
+import { backupDirsOf, readBackupManifest } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairOptions } from '../run.ts'
-import type { Replica } from './replica.ts'
-import type { Gap, Survey } from './survey.ts'
+import type { LogCopy } from './replica.ts'
+import type { Gap, LogSurvey } from './survey.ts'
 
 /**
  * A gap between intact batches, with what is known about its cause. At the log end, `to` is the
@@ -36,29 +36,29 @@ export interface Hole extends Readonly<Gap> {
    * The log whose segments and history are copied, if the hole stands for a whole lost partition
    * directory.
    */
-  readonly model?: Replica
+  readonly model?: LogCopy
 }
 
 /**
  * A log with all that was found out about it: what its side files say that it held, and the gaps
  * that a walk over it found.
  */
-export interface Examined {
-  readonly log: Replica
-  readonly former: FormerLog
-  readonly survey: Survey
+export interface ExaminedLog {
+  readonly log: LogCopy
+  readonly expectedLog: ExpectedLog
+  readonly survey: LogSurvey
   readonly options: Pick<RepairOptions, 'fs' | 'config'>
 }
 
 /** Whether a hole is to be filled. The other holes may be the work of compaction or `erase`. */
-export function isDamage({ isLoss, position, end }: Hole): boolean {
+export function needsFilling({ isLoss, position, end }: Hole): boolean {
   return isLoss || end > position
 }
 
 const REMOVALS = { certain: 'compaction', possible: 'possible-compaction' } as const
 
-export function holesOf(examined: Examined): Hole[] {
-  const { log, former, survey, options } = examined
+export function holesOf(examined: ExaminedLog): Hole[] {
+  const { log, expectedLog, survey, options } = examined
   const { lastRewritten = -1n } = survey
   const missing = new MissingOffsets(log, { config: options.config, lastRewritten })
   const erased = erasedBases(log)
@@ -72,8 +72,8 @@ export function holesOf(examined: Examined): Hole[] {
     const { segment, position, end, from, where } = gap
     const absence = absenceAt(gap)
     const to = where === 'log-end' ? (absence?.to ?? from) : gap.to
-    if (end <= position && to <= highest(from, former.logStartOffset)) return []
-    const isActive = where === 'log-end' && from >= (former.cleanedTo ?? 0n)
+    if (end <= position && to <= highest(from, expectedLog.logStartOffset)) return []
+    const isActive = where === 'log-end' && from >= (expectedLog.cleanedTo ?? 0n)
     const compaction = isActive ? undefined : missing.compactionAt({ from, to })
     const isErased = erased.some((base) => base >= segment && base < to)
     // A gap between segments is left alone if its offsets were removed on purpose. Filling offsets
@@ -90,8 +90,8 @@ export function holesOf(examined: Examined): Hole[] {
  * Returns the gap before the first segment, or for a log without segments the gap that stands for
  * all of them. It begins at the lost segment that held the log start offset.
  */
-function gapAtStart({ log, former, survey }: Examined, start: Absence | undefined): Gap[] {
-  const { logStartOffset, lostBases } = former
+function gapAtStart({ log, expectedLog, survey }: ExaminedLog, start: Absence | undefined): Gap[] {
+  const { logStartOffset, lostBases } = expectedLog
   const isEmpty = log.bases.length === 0
   const [listed, indexed] = [log.epochs[0]?.startOffset, lostBases[0]]
   const first = isEmpty ? (listed ?? indexed) : start?.from
@@ -107,9 +107,9 @@ function gapAtStart({ log, former, survey }: Examined, start: Absence | undefine
  * Returns the base offsets of the segments that `erase` has rewritten, as far as its backups still
  * exist.
  */
-export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
-  const files = backupFoldersOf(fs, dir)
-    .map(({ path }) => ifIntact(() => readManifest(fs, path)))
+export function erasedBases({ fs, dir }: LogCopy): readonly bigint[] {
+  const files = backupDirsOf(fs, dir)
+    .map(({ path }) => ifIntact(() => readBackupManifest(fs, path)))
     .flatMap((backup) => (backup?.command === 'erase' ? backup.files : []))
   return offsetsOfFiles(
     files.map(({ file }) => file),

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { readControlRecordType } from '../../../records/control-record.ts'
 import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
-import type { PlacedBatch, Replica } from './replica.ts'
+import type { PlacedBatch, LogCopy } from './replica.ts'
 
 /**
  * The maximum number of keys in one pass. More keys are split by their hash and compared in several
@@ -27,8 +27,8 @@ interface Latest extends Omit<KeyedRecord, 'key'> {
 
 /** A proposed repair, in which `log` gets the batches of `other` in its holes. */
 export interface Splice {
-  readonly log: Replica
-  readonly other: Replica
+  readonly log: LogCopy
+  readonly other: LogCopy
   /** The ranges of offsets in which `log` gets the batches of `other`, in offset order. */
   readonly holes: readonly OffsetSpan[]
   /**
@@ -46,21 +46,21 @@ export function keepsLatestValues(splice: Splice, keysPerPass = KEYS_PER_PASS): 
   const [first = 0n] = [...log.bases.slice(0, 1), ...holes.map(({ from }) => from)].sort((a, b) =>
     Number(a - b),
   )
-  const start = highest(first, log.former.logStartOffset)
+  const start = highest(first, log.expectedLog.logStartOffset)
   const agreeIn = (part: number, partCount: number): boolean => {
     const tableOf = (batches: Iterable<PlacedBatch>): Map<string, Latest> | undefined =>
       latestOf(committedRecords(batches, part, partCount), keysPerPass)
     const own = tableOf(splicedBatches(splice, start))
-    const its = own && tableOf(other.batches(start, endOffset))
-    if (own === undefined || its === undefined)
+    const theirs = own && tableOf(other.batches(start, endOffset))
+    if (own === undefined || theirs === undefined)
       return agreeIn(part, 2 * partCount) && agreeIn(part + partCount, 2 * partCount)
     for (const [key, { offset, isTombstone, hadValue }] of own) {
       // The cleaner drops a tombstone below its checkpoint without looking for older values again,
       // so such a value would come back.
-      if (isTombstone ? hadValue && offset < cleanedTo : its.get(key)?.offset !== offset)
+      if (isTombstone ? hadValue && offset < cleanedTo : theirs.get(key)?.offset !== offset)
         return false
     }
-    for (const [key, { offset, isTombstone }] of its)
+    for (const [key, { offset, isTombstone }] of theirs)
       if (!isTombstone && own.get(key)?.offset !== offset) return false
     return true
   }

@@ -13,7 +13,7 @@ import { TransactionOutcomes } from '../../../sources/outcomes/transaction-outco
 import type { RepairFinding } from '../result.ts'
 import type { RefillPlan } from './plan.ts'
 import { RefilledSegment } from './refilled-segment.ts'
-import { Replica } from './replica.ts'
+import { LogCopy } from './replica.ts'
 import { logPlace } from '../../../sources/locate/log-place.ts'
 
 /** A new marker, and the byte position in a segment at which it is inserted. */
@@ -29,7 +29,7 @@ interface Insertion {
  * the offsets that no source has.
  */
 export function segmentsWithMarkers(
-  log: Replica,
+  log: LogCopy,
   { fills, lacking, hasTransactions }: RefillPlan,
 ): { readonly segments: RefilledSegment[]; readonly findings: RepairFinding[] } {
   const refilled = RefilledSegment.allOf(log, fills)
@@ -41,7 +41,7 @@ export function segmentsWithMarkers(
     return next !== undefined && next.firstOffset < to
   }
   const outcomes = new TransactionOutcomes(logPlace(log, 'whole'), { repaired: { fs, isLacking } })
-  const { insertions, ends } = insertionsInto(new Replica(fs, log), outcomes)
+  const { insertions, ends } = insertionsInto(new LogCopy(fs, log), outcomes)
 
   const segments = new Map(refilled.map((segment) => [segment.baseOffset, segment]))
   // The markers are inserted from last to first, so that the positions of the others stay valid.
@@ -59,7 +59,7 @@ export function segmentsWithMarkers(
   ]
   return {
     segments: [...segments.values()].sort((a, b) => Number(a.baseOffset - b.baseOffset)),
-    findings: messages.map((message) => ({ file: log.shown, message })),
+    findings: messages.map((message) => ({ file: log.displayPath, message })),
   }
 }
 
@@ -69,7 +69,7 @@ export function segmentsWithMarkers(
  * tail may follow
  */
 function insertionsInto(
-  log: Replica,
+  log: LogCopy,
   outcomes: TransactionOutcomes,
 ): { readonly insertions: readonly Insertion[]; readonly ends: ReadonlyMap<bigint, number> } {
   const ends = new Map<bigint, number>()

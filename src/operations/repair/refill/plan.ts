@@ -12,17 +12,17 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
   MIRROR_NAME,
-  parsePartitionFolder,
+  parsePartitionDir,
   updateCheckpoint,
 } from '../../../storage/index.ts'
 import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RepairOptions } from '../run.ts'
-import { runOf } from './filling.ts'
+import { batchRunOf } from './filling.ts'
 import { identityProblem } from './history.ts'
 import { type Fill, HoleFiller } from './hole-filler.ts'
-import { type Hole, holesOf, isDamage } from './holes.ts'
-import { haveSameRecords, type PlacedBatch, type Replica } from './replica.ts'
-import { type LoneBatch, Survey } from './survey.ts'
+import { type Hole, holesOf, needsFilling } from './holes.ts'
+import { haveSameRecords, type PlacedBatch, type LogCopy } from './replica.ts'
+import { type LoneBatch, LogSurvey } from './survey.ts'
 
 /**
  * The repairs that other copies can make to a damaged log, and the damage that they cannot repair.
@@ -56,25 +56,25 @@ export interface RefillPlan {
  * others around its holes. Nothing is changed.
  */
 export function planRefill(
-  log: Replica,
-  named: readonly Replica[],
+  log: LogCopy,
+  named: readonly LogCopy[],
   options: RepairOptions,
 ): RefillPlan {
   const given = named.filter((other) => !isMirrorsOwn(log, other))
   const others = given.filter((other) => identityProblem(log, other) === undefined)
-  let survey = new Survey(log)
+  let survey = new LogSurvey(log)
   const misplaced = survey.loneBatches.filter((lone) => isMisplaced(lone, others))
   if (misplaced.length > 0)
-    survey = new Survey(
+    survey = new LogSurvey(
       log,
       misplaced.map(({ batch }) => batch),
     )
-  const examined = { log, former: log.former, survey, options }
+  const examined = { log, expectedLog: log.expectedLog, survey, options }
   const holes = holesOf(examined).filter(
     (hole) => !isCutInBatch(hole, others) && !isOnlyDoubted(hole, others),
   )
-  const filler = new HoleFiller(examined, others, holes.filter(isDamage))
-  const all = holes.filter(isDamage).map((hole) => {
+  const filler = new HoleFiller(examined, others, holes.filter(needsFilling))
+  const all = holes.filter(needsFilling).map((hole) => {
     const fill = filler.fill(hole)
     const replacesMarkers = hole.hasPlaceholders === true && fill.runs.length > 0
     return replacesMarkers ? { ...fill, end: log.sizeOf(hole.segment) } : fill
@@ -101,10 +101,12 @@ export function planRefill(
     fills: fills.sort((a, b) => Number(a.segment - b.segment) || a.position - b.position),
     lacking,
     falseEpochs,
-    spared: holes.filter((hole) => !isDamage(hole) && others.some((other) => firstOf(other, hole))),
+    spared: holes.filter(
+      (hole) => !needsFilling(hole) && others.some((other) => firstOf(other, hole)),
+    ),
     problems: given.flatMap((other) => {
       const problem = identityProblem(log, other) ?? filler.problems.get(other)
-      return problem === undefined ? [] : `${other.shown} ${problem}`
+      return problem === undefined ? [] : `${other.displayPath} ${problem}`
     }),
     // A mirror may have an earlier topic of the same name, which is an error only if the log needs
     // a repair.
@@ -116,7 +118,7 @@ export function planRefill(
   }
 }
 
-function isInMirror({ fs, dir }: Replica): boolean {
+function isInMirror({ fs, dir }: LogCopy): boolean {
   return fs.exists(join(dirname(dir), MIRROR_NAME))
 }
 
@@ -124,12 +126,12 @@ function isInMirror({ fs, dir }: Replica): boolean {
  * Whether `other` is a mirror's own `__consumer_offsets`. Without `--internal`, a mirror writes
  * that log itself, so it is no copy of the cluster's.
  */
-function isMirrorsOwn(log: Replica, other: Replica): boolean {
-  const { topic } = parsePartitionFolder(basename(other.dir)) ?? {}
+function isMirrorsOwn(log: LogCopy, other: LogCopy): boolean {
+  const { topic } = parsePartitionDir(basename(other.dir)) ?? {}
   return topic === OFFSETS_TOPIC && other.topicId !== log.topicId && isInMirror(other)
 }
 
-function rewindCleaner(fs: FileSystem, { dir }: Replica, fills: readonly Fill[]): void {
+function rewindCleaner(fs: FileSystem, { dir }: LogCopy, fills: readonly Fill[]): void {
   const [offset] = fills.flatMap(({ cleanedTo }) => cleanedTo ?? [])
   if (offset === undefined) return
   updateCheckpoint(
@@ -140,7 +142,7 @@ function rewindCleaner(fs: FileSystem, { dir }: Replica, fills: readonly Fill[])
   )
 }
 
-function firstOf(log: Replica, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedBatch | undefined {
+function firstOf(log: LogCopy, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedBatch | undefined {
   const [first] = log.batches(from, to)
   return first
 }
@@ -149,7 +151,7 @@ function firstOf(log: Replica, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedB
  * Whether a hole can be ignored, because it is not known to be a loss and no source has batches in
  * it. Such offsets are filled if a source has them, but no source is required to.
  */
-function isOnlyDoubted(hole: Hole, others: readonly Replica[]): boolean {
+function isOnlyDoubted(hole: Hole, others: readonly LogCopy[]): boolean {
   if (hole.absence?.fate !== 'unknown' || hole.end > hole.position) return false
   return others.every((other) => firstOf(other, hole) === undefined)
 }
@@ -158,7 +160,7 @@ function isOnlyDoubted(hole: Hole, others: readonly Replica[]): boolean {
  * Whether a hole at the log end is only the trace of a truncation inside a batch. A broker then
  * removes the whole batch, but still closes the log at the offset that it was given.
  */
-function isCutInBatch(hole: Hole, others: readonly Replica[]): boolean {
+function isCutInBatch(hole: Hole, others: readonly LogCopy[]): boolean {
   if (hole.where !== 'log-end' || hole.end > hole.position) return false
   const ends = others.flatMap((other) => firstOf(other, hole)?.endOffset ?? [])
   return ends.length > 0 && ends.every((end) => end > hole.to)
@@ -168,7 +170,7 @@ function isCutInBatch(hole: Hole, others: readonly Replica[]): boolean {
  * Whether a batch has a wrong base offset: another log has the same batch at other offsets, and no
  * log has it at the offsets that it claims.
  */
-function isMisplaced({ batch, from }: LoneBatch, others: readonly Replica[]): boolean {
+function isMisplaced({ batch, from }: LoneBatch, others: readonly LogCopy[]): boolean {
   const claimed = others.map((other) =>
     firstOf(other, { from: batch.baseOffset, to: batch.endOffset }),
   )
@@ -187,14 +189,14 @@ function isMisplaced({ batch, from }: LoneBatch, others: readonly Replica[]): bo
  * Returns a fill that replaces a batch by the same batch from a log in which its leader epoch is
  * plausible, or undefined if no log has one.
  */
-function withOthersEpoch(batch: PlacedBatch, others: readonly Replica[]): Fill | undefined {
+function withOthersEpoch(batch: PlacedBatch, others: readonly LogCopy[]): Fill | undefined {
   const { segment, position, size, baseOffset, endOffset } = batch
   for (const other of others) {
     for (const twin of other.batches(baseOffset, endOffset)) {
       if (
         twin.baseOffset !== baseOffset ||
         !haveSameRecords(batch, twin) ||
-        !other.believesEpoch(twin)
+        !other.hasPlausibleEpoch(twin)
       )
         continue
       return {
@@ -202,7 +204,7 @@ function withOthersEpoch(batch: PlacedBatch, others: readonly Replica[]): Fill |
         position,
         end: position + size,
         isTail: false,
-        runs: [runOf(twin, segment)],
+        runs: [batchRunOf(twin, segment)],
         lacking: [],
       }
     }

@@ -34,8 +34,8 @@ import { identityProblem } from './history.ts'
 import { type Fill, HoleFiller } from './hole-filler.ts'
 import type { Hole } from './holes.ts'
 import type { RefillPlan } from './plan.ts'
-import { Replica } from './replica.ts'
-import { Survey } from './survey.ts'
+import { LogCopy } from './replica.ts'
+import { LogSurvey } from './survey.ts'
 
 /** A lost partition directory. Without a metadata log, only its path is known. */
 export type LostDirectory = Pick<LostPartition, 'path'> & Partial<LostPartition>
@@ -58,32 +58,32 @@ export function needsRebuilding({ fs, dir, hasLog }: PartitionPath): boolean {
  */
 export function planRebuild(
   lost: LostDirectory,
-  given: readonly Replica[],
+  given: readonly LogCopy[],
   options: RepairOptions,
-): { readonly log: Replica; readonly plan: RefillPlan } {
+): { readonly log: LogCopy; readonly plan: RefillPlan } {
   const overlay = new OverlayFileSystem(options.fs)
   overlay.makeDirectory(lost.path.dir)
-  const remains = new Replica(overlay, lost.path)
+  const remains = new LogCopy(overlay, lost.path)
   const topicId = lost.topicId ?? remains.topicId
-  const strangers = new Map(
-    given.map((other) => [other, strangerProblem(lost.path, topicId, other)]),
+  const identityProblems = new Map(
+    given.map((other) => [other, foreignLogProblem(lost.path, topicId, other)]),
   )
-  const related = given.filter((other) => strangers.get(other) === undefined)
+  const related = given.filter((other) => identityProblems.get(other) === undefined)
   const coverage = new Coverage(options)
   const outline = outlineOf(lost, remains, related, coverage, options)
-  if (outline === undefined) throw noCopy(lost.path, problemTexts(strangers))
+  if (outline === undefined) throw noCopyError(lost.path, problemTexts(identityProblems))
   const { model, from, to, provenEnd } = outline
   const prepare = (fs: FileSystem): void =>
     writeSideFiles(fs, remains, outline, topicId ?? model.topicId)
   prepare(overlay)
 
-  const log = new Replica(overlay, lost.path)
+  const log = new LogCopy(overlay, lost.path)
   // Only logs that are compacted as far as the model may be mixed with it. Otherwise the result
   // could lack a tombstone and have the value before it.
   const alike = related.filter(
     (other) =>
       other !== model &&
-      other.former.cleanedTo === model.former.cleanedTo &&
+      other.expectedLog.cleanedTo === model.expectedLog.cleanedTo &&
       identityProblem(log, other) === undefined,
   )
   const place = { segment: from, position: 0, end: 0, isTail: false }
@@ -99,7 +99,7 @@ export function planRebuild(
     absence: undefined,
     model,
   }
-  const examined = { log, former: log.former, survey: new Survey(log), options }
+  const examined = { log, expectedLog: log.expectedLog, survey: new LogSurvey(log), options }
   const filler = new HoleFiller(examined, [model, ...alike], [hole], coverage)
   const fill = filler.fill(hole)
   const lacking = [
@@ -113,12 +113,12 @@ export function planRebuild(
       ? [{ ...place, segment: to, runs: [], lacking: [], omitted: [] }]
       : []
   const isStartOpen =
-    model.isr === 'unknown' && !outline.isTiered && from > remains.former.logStartOffset
+    model.isr === 'unknown' && !outline.isTiered && from > remains.expectedLog.logStartOffset
   const problems = [
-    ...problemTexts(strangers),
+    ...problemTexts(identityProblems),
     ...problemTexts(filler.problems),
     ...(isStartOpen
-      ? [`${model.shown} begins at offset ${from}, and the lost log may have begun earlier`]
+      ? [`${model.displayPath} begins at offset ${from}, and the lost log may have begun earlier`]
       : []),
   ]
   const plan = {
@@ -133,7 +133,7 @@ export function planRebuild(
 
 /** The model and the range of offsets that a rebuilt directory gets. `to` is excluded. */
 interface Outline {
-  readonly model: Replica
+  readonly model: LogCopy
   /** The base offset of the first segment. */
   readonly from: bigint
   readonly to: bigint
@@ -147,21 +147,21 @@ interface Outline {
 /** Chooses the model and the range of offsets to copy. Returns undefined if there is no source. */
 function outlineOf(
   { path, election }: LostDirectory,
-  { former }: Replica,
-  others: readonly Replica[],
+  { expectedLog }: LogCopy,
+  others: readonly LogCopy[],
   coverage: Coverage,
   options: RepairOptions,
 ): Outline | undefined {
   const ownEnd = checkpointedEnd(path)
-  const wasClosed = former.root?.cleanShutdown === true
+  const wasClosed = expectedLog.logDirState?.cleanShutdown === true
   // A replica that left the ISR is trusted only up to its high watermark, because above that it may
   // have records that no other replica had.
-  const endOf = (other: Replica): bigint => {
+  const endOf = (other: LogCopy): bigint => {
     const { to, damage } = coverage.of(other)
     const isTrusted = other.isr !== 'out' || (wasClosed && to === ownEnd)
     return isTrusted
       ? highest(to, damage.at(-1)?.to)
-      : lowest(to, other.former.root?.highWatermark ?? 0n)
+      : lowest(to, other.expectedLog.logDirState?.highWatermark ?? 0n)
   }
   const inSync = others.find(({ isr }) => isr === 'in')
   const provenEnd =
@@ -179,18 +179,19 @@ function outlineOf(
   const isTiered = targetTiering(path, options) !== undefined
   const replicas = others.filter((other) => other === model || other.isr !== 'unknown')
   const logStartOffset = highest(
-    former.logStartOffset,
-    ...replicas.map((other) => other.former.logStartOffset),
+    expectedLog.logStartOffset,
+    ...replicas.map((other) => other.expectedLog.logStartOffset),
   )
   // Retention explains why a replica begins later than the lost log did, but a mirror or a backup
   // may simply lack the records.
-  const isStartProven = former.logStartOffset > 0n && model.isr === 'unknown' && !isTiered
+  const isStartProven = expectedLog.logStartOffset > 0n && model.isr === 'unknown' && !isTiered
   const start = isStartProven ? logStartOffset : highest(logStartOffset, coverage.of(model).from)
   // All of the model is copied after a crash, because the checkpoints then lag behind what was
   // acknowledged. The same holds if the model starts or is compacted beyond the proven end, because
   // a compacted key survives only in the later records that replaced it.
   const takesAll =
-    (!wasClosed && election !== 'ineligible') || highest(start, model.former.cleanedTo) > provenEnd
+    (!wasClosed && election !== 'ineligible') ||
+    highest(start, model.expectedLog.cleanedTo) > provenEnd
   const [last] = model.batches(provenEnd - 1n, provenEnd)
   const end = takesAll ? endOf(model) : lowest(endOf(model), last?.endOffset ?? provenEnd)
   const from = end < start ? start : (model.bases.findLast((base) => base <= start) ?? start)
@@ -200,13 +201,13 @@ function outlineOf(
 /** Writes the side files that recovery cannot derive from the batches. */
 function writeSideFiles(
   fs: FileSystem,
-  { dir, epochs }: Replica,
+  { dir, epochs }: LogCopy,
   { model, from, logStartOffset, isTiered }: Outline,
   topicId: string | undefined,
 ): void {
   const update = (name: string, next: Parameters<typeof updateCheckpoint>[3]): void =>
     updateCheckpoint(fs, join(dirname(dir), name), basename(dir), next)
-  update(CLEANER_OFFSET_CHECKPOINT_NAME, () => model.former.cleanedTo)
+  update(CLEANER_OFFSET_CHECKPOINT_NAME, () => model.expectedLog.cleanedTo)
   update(LOG_START_OFFSET_CHECKPOINT_NAME, (before) =>
     logStartOffset > from ? logStartOffset : before,
   )
@@ -218,7 +219,7 @@ function writeSideFiles(
       encodeCheckpoint(model.epochs.map(({ epoch, startOffset }) => [epoch, startOffset])),
     )
   if (!isTiered) LeaderEpochs.open(fs, epochsPath).truncateFromStart(highest(from, logStartOffset))
-  else if (model.former.snapshots.includes(from)) {
+  else if (model.expectedLog.snapshots.includes(from)) {
     // Only this snapshot has the producers and open transactions of the remote segments.
     const name = snapshotFileName(from)
     replaceFile(fs, join(dir, name), model.fs.readFile(join(model.dir, name), MAX_INT32))
@@ -231,26 +232,26 @@ function writeSideFiles(
  * Returns the reason why another log is not a copy of the lost partition, or undefined if it is
  * one. There are no batches to compare, so the directory name decides if a topic id is missing.
  */
-function strangerProblem(
+function foreignLogProblem(
   { dir, name }: PartitionPath,
   topicId: string | undefined,
-  other: Replica,
+  other: LogCopy,
 ): string | undefined {
   const isIdentified = topicId !== undefined && other.topicId !== undefined
   if (isIdentified || basename(other.dir) === name) return identityProblem({ dir, topicId }, other)
   return `is not named ${name}, and no topic id proves that it is a copy`
 }
 
-function problemTexts(problems: ReadonlyMap<Replica, string | undefined>): string[] {
-  return [...problems].flatMap(([{ shown }, text]) =>
-    text === undefined ? [] : `${shown} ${text}`,
+function problemTexts(problems: ReadonlyMap<LogCopy, string | undefined>): string[] {
+  return [...problems].flatMap(([{ displayPath }, text]) =>
+    text === undefined ? [] : `${displayPath} ${text}`,
   )
 }
 
-function noCopy(path: PartitionPath, problems: readonly string[]): LossNotAcceptedError {
-  const lost = `${path.shown} has lost all records below offset ${checkpointedEnd(path)}, and no source has a copy of it`
+function noCopyError(path: PartitionPath, problems: readonly string[]): LossNotAcceptedError {
+  const lost = `${path.displayPath} has lost all records below offset ${checkpointedEnd(path)}, and no source has a copy of it`
   return new LossNotAcceptedError([lost, ...problems, 'nothing was changed'].join('; '), {
-    file: path.shown,
+    file: path.displayPath,
     hint: 'add a --from that names a replica, a mirror or a backup of this partition',
   })
 }

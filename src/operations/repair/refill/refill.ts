@@ -24,19 +24,23 @@ import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { fingerprint } from '../../../sources/start-checks/fingerprint.ts'
 import { WriterLosses } from '../../../sources/losses/writer-losses.ts'
 import { salvageHint } from '../../../sources/start-checks/remedy.ts'
-import { falseNames } from '../../../sources/scan/false-names.ts'
-import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'
+import { findMisnamedSegments } from '../../../sources/scan/false-names.ts'
+import {
+  type PartitionRecoveryOptions,
+  recoveryWork,
+  checkpointedRecoveryPoint,
+} from '../recover.ts'
 import type { RepairResult, RepairTarget } from '../result.ts'
-import { carryingDryRun, type RepairWork, runRepair } from '../run.ts'
+import { withSharedDryRunOverlay, type RepairWork, runRepair } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
 import { withLocks } from '../locks.ts'
 import { segmentsWithMarkers } from './lost-markers.ts'
 import { planRefill, type RefillPlan } from './plan.ts'
 import { type LostDirectory, planRebuild } from './rebuild.ts'
 import type { RefilledSegment } from './refilled-segment.ts'
-import { Replica } from './replica.ts'
+import { LogCopy } from './replica.ts'
 import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } from './report.ts'
-import { mendSnapshots } from '../metadata-snapshots.ts'
+import { repairSnapshots } from '../metadata-snapshots.ts'
 
 /**
  * Replaces the damaged and missing batches of a partition by those of other logs. It then recovers
@@ -47,14 +51,14 @@ import { mendSnapshots } from '../metadata-snapshots.ts'
  */
 export function refillPartition(
   target: RepairTarget,
-  others: readonly Replica[],
-  options: RecoverOptions,
+  others: readonly LogCopy[],
+  options: PartitionRecoveryOptions,
 ): RepairResult {
   refuseRunningBrokers([target], options)
-  const planned = fingerprint(options.fs, target.dir)
-  const log = new Replica(options.fs, target)
+  const fingerprintBefore = fingerprint(options.fs, target.dir)
+  const log = new LogCopy(options.fs, target)
   return carryOut(target, { log, others, plan: planRefill(log, others, options) }, options, {
-    planned,
+    fingerprintBefore,
   })
 }
 
@@ -64,20 +68,20 @@ export function refillPartition(
  */
 export function rebuildPartition(
   lost: LostDirectory,
-  others: readonly Replica[],
-  options: RecoverOptions,
+  others: readonly LogCopy[],
+  options: PartitionRecoveryOptions,
 ): RepairResult {
   const { path: target } = lost
   const { dir } = target
   refuseRunningBrokers([target], options)
   const createsDirectory = !options.fs.exists(dir)
-  const planned = createsDirectory ? '' : fingerprint(options.fs, dir)
+  const fingerprintBefore = createsDirectory ? '' : fingerprint(options.fs, dir)
   const refill = { ...planRebuild(lost, others, options), others }
   if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, refill.plan)
-  const { fs } = carryingDryRun(options)
+  const { fs } = withSharedDryRunOverlay(options)
   if (createsDirectory) makeDurableDirectory(fs, dir)
   try {
-    return carryOut(target, refill, { ...options, fs }, { planned, createsDirectory })
+    return carryOut(target, refill, { ...options, fs }, { fingerprintBefore, createsDirectory })
   } catch (error) {
     if (createsDirectory && fs.list(dir).length === 0) fs.removeDirectory(dir)
     throw error
@@ -85,16 +89,16 @@ export function rebuildPartition(
 }
 
 interface Refill {
-  readonly log: Replica
-  readonly others: readonly Replica[]
+  readonly log: LogCopy
+  readonly others: readonly LogCopy[]
   readonly plan: RefillPlan
 }
 
 function carryOut(
   target: RepairTarget,
   { log, others, plan }: Refill,
-  options: RecoverOptions,
-  before: Pick<RepairWork, 'planned' | 'createsDirectory'>,
+  options: PartitionRecoveryOptions,
+  before: Pick<RepairWork, 'fingerprintBefore' | 'createsDirectory'>,
 ): RepairResult {
   const { segments, findings } = segmentsWithMarkers(log, plan)
   if (segments.length > 0) refuseUnsettled(options.fs, target, plan)
@@ -104,7 +108,7 @@ function carryOut(
   const verifiedLogs = new VerifiedLogs()
   // The plan has already checked every batch of these segments, so recovery need not.
   for (const { baseOffset, size } of segments)
-    verifiedLogs.learn(log.logPath(baseOffset), size, size)
+    verifiedLogs.recordVerified(log.logPath(baseOffset), size, size)
   const recoveryPoint = recoveryPointOf(log, segments, options)
   const recovery = recoveryWork(target, { ...options, recoveryPoint }, verifiedLogs)
   const giveUpLacking = (fs: FileSystem): void => {
@@ -122,11 +126,11 @@ function carryOut(
         overlay.place(log.logPath(segment.baseOffset), segment)
       }
       dropFalseEpochs(overlay, log, plan)
-      const mended = mendSnapshots(overlay, target, others)
+      const snapshotFindings = repairSnapshots(overlay, target, others)
       giveUpLacking(overlay)
       return {
         ...recovery.plan(trial),
-        findings: [...refillFindings(target, plan), ...findings, ...mended],
+        findings: [...refillFindings(target, plan), ...findings, ...snapshotFindings],
         ...(plan.falseEpochs.length > 0 && { isStillDamaged: true }),
       }
     },
@@ -134,7 +138,7 @@ function carryOut(
       withLocks(fs, target, options, () => {
         replaceSegments(fs, log, segments, plan)
         dropFalseEpochs(fs, log, plan)
-        mendSnapshots(fs, target, others)
+        repairSnapshots(fs, target, others)
         giveUpLacking(fs)
       })
       recovery.act({ fs, permit }, changes)
@@ -149,32 +153,32 @@ function carryOut(
  */
 function refuseUnsettled(
   fs: FileSystem,
-  { dir, shown }: RepairTarget,
+  { dir, displayPath }: RepairTarget,
   { lacking }: RefillPlan,
 ): void {
   const refuse = (what: string, hint: string): never => {
-    throw new InvalidInputError(`${shown} has ${what}, so nothing was changed`, {
-      file: shown,
+    throw new InvalidInputError(`${displayPath} has ${what}, so nothing was changed`, {
+      file: displayPath,
       hint,
     })
   }
   // The batches of a renamed segment count as damage, and would be lost.
-  if (lacking.length > 0 && falseNames(fs, dir).size > 0)
-    refuse('segments that were renamed', salvageHint(shown).hint)
+  if (lacking.length > 0 && findMisnamedSegments(fs, dir).size > 0)
+    refuse('segments that were renamed', salvageHint(displayPath).hint)
   if (fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))) {
     refuse(
       'an unfinished compaction',
-      `"kafkats recover ${shellQuoted(shown)} --dry-run" shows what finishing it would do`,
+      `"kafkats recover ${shellQuoted(displayPath)} --dry-run" shows what finishing it would do`,
     )
   }
 }
 
 function recoveryPointOf(
-  log: Replica,
+  log: LogCopy,
   [first]: readonly RefilledSegment[],
-  options: RecoverOptions,
+  options: PartitionRecoveryOptions,
 ): bigint {
-  const usual = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, log.dir)
+  const usual = options.recoveryPoint ?? checkpointedRecoveryPoint(options.fs, log.dir)
   if (first === undefined) return usual
   // A log without leader epochs is recovered from its start, because recovery records only the
   // epochs of the batches that it reads.
@@ -187,7 +191,7 @@ function recoveryPointOf(
  * recovery may have recorded the wrong epoch of a damaged batch, and the next one records the right
  * epochs from there.
  */
-function dropFalseEpochs(fs: FileSystem, log: Replica, { fills }: RefillPlan): void {
+function dropFalseEpochs(fs: FileSystem, log: LogCopy, { fills }: RefillPlan): void {
   const batch = fills
     .flatMap(({ runs }) => runs.map(({ first }) => first))
     .find(({ epoch, baseOffset }) => epoch >= 0 && epoch < (log.listedEpoch(baseOffset) ?? epoch))
@@ -201,7 +205,7 @@ function dropFalseEpochs(fs: FileSystem, log: Replica, { fills }: RefillPlan): v
  * Empties the offset index of a segment whose batches move. An empty index is valid for both the
  * old and the new segment, until recovery rebuilds it.
  */
-function emptyStaleIndex(fs: FileSystem, log: Replica, segment: RefilledSegment): void {
+function emptyStaleIndex(fs: FileSystem, log: LogCopy, segment: RefilledSegment): void {
   const path = join(log.dir, offsetIndexFileName(segment.baseOffset))
   if (!segment.fitsIndexes && fs.exists(path)) replaceFile(fs, path, new Uint8Array())
 }
@@ -213,7 +217,7 @@ function emptyStaleIndex(fs: FileSystem, log: Replica, segment: RefilledSegment)
  */
 function replaceSegments(
   fs: FileSystem,
-  log: Replica,
+  log: LogCopy,
   segments: readonly RefilledSegment[],
   { prepare }: RefillPlan,
 ): void {

@@ -11,13 +11,13 @@ import {
   type OpenFile,
   releaseIoBuffer,
 } from '../../../storage/index.ts'
-import type { Run } from './filling.ts'
+import type { BatchRun } from './filling.ts'
 import type { Fill } from './hole-filler.ts'
-import type { Replica } from './replica.ts'
+import type { LogCopy } from './replica.ts'
 
 /** A range of bytes in an existing `.log` file. */
 interface FilePiece {
-  readonly replica: Replica
+  readonly replica: LogCopy
   readonly segment: bigint
   readonly position: number
   readonly bytes: number
@@ -65,7 +65,7 @@ export class RefilledSegment implements FileContents {
    * Returns the segments that the fills change or create, in offset order. A fill names the batches
    * that replace one damaged or missing part of the log.
    */
-  static allOf(log: Replica, fills: readonly Fill[]): RefilledSegment[] {
+  static allOf(log: LogCopy, fills: readonly Fill[]): RefilledSegment[] {
     const segments = new Map<bigint, RefilledSegment>()
     const segmentAt = (base: bigint): RefilledSegment => {
       const segment = segments.get(base) ?? new RefilledSegment(base)
@@ -99,7 +99,7 @@ export class RefilledSegment implements FileContents {
   }
 
   /** Returns an unchanged segment of the log, up to the byte position `end`. */
-  static upTo(log: Replica, base: bigint, end: number): RefilledSegment {
+  static upTo(log: LogCopy, base: bigint, end: number): RefilledSegment {
     const segment = new RefilledSegment(base)
     segment.#add({ replica: log, segment: base, position: 0, bytes: end })
     return segment
@@ -120,7 +120,10 @@ export class RefilledSegment implements FileContents {
     for (const piece of [{ batch, bytes: batch.length }, ...later]) this.#add(piece)
   }
 
-  #addRun({ first: { replica, segment, position }, bytes, crc }: Run, isComplete: boolean): void {
+  #addRun(
+    { first: { replica, segment, position }, bytes, crc }: BatchRun,
+    isComplete: boolean,
+  ): void {
     this.fitsIndexes &&= isComplete
     this.#add({ replica, segment, position, bytes, crc })
   }
@@ -157,7 +160,7 @@ export class RefilledSegment implements FileContents {
         if (
           current.file.read(target, targetStart + done, wanted, piece.position + skipped) < wanted
         )
-          throw changed(piece)
+          throw sourceChangedError(piece)
         done += wanted
       }
       return done
@@ -186,7 +189,7 @@ export class RefilledSegment implements FileContents {
           if (piece.crc !== undefined) crc = crc32c(chunk, crc)
           file.write(chunk, piece.at + done)
         }
-        if (piece.isContinued !== true && crc !== (piece.crc ?? 0)) throw changed(piece)
+        if (piece.isContinued !== true && crc !== (piece.crc ?? 0)) throw sourceChangedError(piece)
       }
     } finally {
       releaseIoBuffer(buffer)
@@ -202,8 +205,8 @@ function split(piece: FilePiece, bytes: number): [FilePiece, FilePiece] {
   ]
 }
 
-function changed({ replica, segment }: FilePiece): StorageIoError {
-  return new StorageIoError(`${replica.shown} was changed while its batches were copied`, {
+function sourceChangedError({ replica, segment }: FilePiece): StorageIoError {
+  return new StorageIoError(`${replica.displayPath} was changed while its batches were copied`, {
     file: replica.logPath(segment),
     hint: 'no segment was replaced; run the command again',
   })

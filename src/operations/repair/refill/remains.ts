@@ -16,7 +16,7 @@ import {
 } from '../../../records/layout.ts'
 import type { OpenFile } from '../../../storage/index.ts'
 import type { Hole } from './holes.ts'
-import type { PlacedBatch, Replica } from './replica.ts'
+import type { PlacedBatch, LogCopy } from './replica.ts'
 
 const CRC_BYTES = 4
 
@@ -28,7 +28,7 @@ export class Remains {
   readonly #file: OpenFile | undefined
   readonly #end: number
 
-  constructor(log: Replica, { segment, position, end }: Hole) {
+  constructor(log: LogCopy, { segment, position, end }: Hole) {
     this.#file = end > position ? log.fs.open(log.logPath(segment), 'read') : undefined
     this.#end = end
   }

@@ -21,17 +21,17 @@ import {
   topicIdIn,
 } from '../../../storage/index.ts'
 import type { PartitionDir } from '../../../sources/locate/log-place.ts'
-import { FormerLog } from '../../../sources/locate/former-log.ts'
+import { ExpectedLog } from '../../../sources/locate/former-log.ts'
 import type { IsrMembership } from '../../../sources/locate/isr.ts'
 import type { BatchClaim } from '../../../sources/scan/false-offsets.ts'
-import { type BatchPlace, HeaderCheck } from '../../../sources/scan/header-check.ts'
+import { type BatchEndPosition, HeaderCheck } from '../../../sources/scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../../../sources/scan/partition-walk.ts'
 import type { RepairTarget } from '../result.ts'
 
 /** A batch with a correct checksum, and its place in a log. */
 export interface PlacedBatch {
   readonly kind: 'batch'
-  readonly replica: Replica
+  readonly replica: LogCopy
   /** The base offset of the batch's segment. */
   readonly segment: bigint
   readonly position: number
@@ -51,7 +51,7 @@ export interface PlacedBatch {
 }
 
 /** Bytes of a segment that hold no intact batch. */
-export interface DamagedBytes {
+export interface DamagedSegmentBytes {
   /** A `tail` is the incomplete last write of a writer that crashed. */
   readonly kind: 'damage' | 'tail'
   readonly segment: bigint
@@ -63,10 +63,10 @@ export interface DamagedBytes {
  * One copy of a partition's log: the one to be repaired, or that of a replica, a mirror or a
  * backup. It is only read.
  */
-export class Replica implements RepairTarget {
+export class LogCopy implements RepairTarget {
   readonly fs: FileSystem
   readonly dir: string
-  readonly shown: string
+  readonly displayPath: string
   readonly node: RepairTarget['node']
   readonly keptStartOffset: bigint | undefined
   readonly bases: readonly bigint[]
@@ -78,7 +78,7 @@ export class Replica implements RepairTarget {
    */
   readonly isr: IsrMembership
   readonly #context: SegmentContext
-  #former: FormerLog | undefined
+  #expectedLog: ExpectedLog | undefined
   /**
    * The check of batch headers against their neighbours. Each hole needs a walk of its own, and all
    * walks share what this check has read of the directory.
@@ -87,14 +87,19 @@ export class Replica implements RepairTarget {
 
   constructor(
     fs: FileSystem,
-    { dir, shown, node, keptStartOffset }: RepairTarget & Pick<PartitionDir, 'keptStartOffset'>,
+    {
+      dir,
+      displayPath,
+      node,
+      keptStartOffset,
+    }: RepairTarget & Pick<PartitionDir, 'keptStartOffset'>,
     isr: IsrMembership = 'unknown',
   ) {
     this.isr = isr
     this.#context = readOnlyContext(fs, dir)
     this.fs = this.#context.fs
     this.dir = dir
-    this.shown = shown
+    this.displayPath = displayPath
     this.node = node
     this.keptStartOffset = keptStartOffset
     this.bases = segmentBases(this.fs, dir)
@@ -103,8 +108,8 @@ export class Replica implements RepairTarget {
   }
 
   /** The log as its side files say that it was. */
-  get former(): FormerLog {
-    return (this.#former ??= new FormerLog(this))
+  get expectedLog(): ExpectedLog {
+    return (this.#expectedLog ??= new ExpectedLog(this))
   }
 
   logPath(segment: bigint): string {
@@ -130,7 +135,7 @@ export class Replica implements RepairTarget {
    * Whether the leader epoch of a batch of this log agrees with the checkpoint, or if that has none
    * for it, with the neighbouring batches.
    */
-  believesEpoch({ hasFalseEpoch, epoch, baseOffset }: PlacedBatch): boolean {
+  hasPlausibleEpoch({ hasFalseEpoch, epoch, baseOffset }: PlacedBatch): boolean {
     if (epoch === NO_PARTITION_LEADER_EPOCH) return true
     const listed = this.listedEpoch(baseOffset)
     return listed === undefined ? !hasFalseEpoch : epoch === listed
@@ -171,10 +176,10 @@ export class Replica implements RepairTarget {
   *walk(
     startOffset: bigint,
     misplaced: readonly PlacedBatch[] = [],
-  ): Generator<PlacedBatch | DamagedBytes, void> {
+  ): Generator<PlacedBatch | DamagedSegmentBytes, void> {
     const active = this.bases.at(-1)
     if (active === undefined) return
-    const headers = (this.#headers ??= HeaderCheck.ofPartition(this.fs, this.dir)).anew()
+    const headers = (this.#headers ??= HeaderCheck.ofPartition(this.fs, this.dir)).forNewWalk()
     let [name, segment] = ['', 0n]
     try {
       for (const event of new PartitionWalk(this.#context, {
@@ -211,7 +216,11 @@ export class Replica implements RepairTarget {
    * offset that would follow if this batch began at `expected`. Only the next batch's offset field
    * is read, so the rest of it may be damaged.
    */
-  #nextContradicts(claim: BatchClaim, { segment, end }: BatchPlace, expected: bigint): boolean {
+  #nextContradicts(
+    claim: BatchClaim,
+    { segment, end }: BatchEndPosition,
+    expected: bigint,
+  ): boolean {
     // The check is made only if the offsets differ in one bit, which is the usual damage. Otherwise
     // each gap of a compacted log would cost a read.
     const flipped = claim.baseOffset ^ expected

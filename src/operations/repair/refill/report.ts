@@ -17,10 +17,13 @@ const MAX_NAMED = 10
  * Returns the ranges of batches that the plan copies. Adjacent ranges with the same source and
  * segment are merged.
  */
-export function refilledRanges({ shown }: RepairTarget, { fills }: RefillPlan): RefilledRange[] {
+export function refilledRanges(
+  { displayPath }: RepairTarget,
+  { fills }: RefillPlan,
+): RefilledRange[] {
   const ranges: RefilledRange[] = []
   for (const { segment, first, endOffset, bytes } of fills.flatMap(({ runs }) => runs)) {
-    const [file, source] = [join(shown, logFileName(segment)), first.replica.shown]
+    const [file, source] = [join(displayPath, logFileName(segment)), first.replica.displayPath]
     const last = ranges.at(-1)
     const continues =
       last?.file === file && last.source === source && last.lastOffset + 1n === first.baseOffset
@@ -47,7 +50,7 @@ export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFi
   const removed = fills
     .filter(({ runs, position, end }) => runs.length === 0 && end > position)
     .map(({ segment, position, end }) => ({
-      file: join(target.shown, logFileName(segment)),
+      file: join(target.displayPath, logFileName(segment)),
       position,
       bytes: end - position,
       message: `the damaged bytes at byte ${position} are left out`,
@@ -63,12 +66,16 @@ export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFi
       `nothing is copied for ${offsetsText(gaps)}, which compaction or "erase" may have removed${cure}`,
     )
   }
-  return [...copied, ...removed, ...messages.map((message) => ({ file: target.shown, message }))]
+  return [
+    ...copied,
+    ...removed,
+    ...messages.map((message) => ({ file: target.displayPath, message })),
+  ]
 }
 
 function sourceNotes({ fills }: RefillPlan): string[] {
   const omitted = OffsetSet.of(fills.flatMap((fill) => fill.omitted ?? [])).ranges()
-  const stale = new Set(fills.flatMap(({ staleSource }) => staleSource?.shown ?? []))
+  const stale = new Set(fills.flatMap(({ staleSource }) => staleSource?.displayPath ?? []))
   return [
     ...(omitted.length > 0
       ? [
@@ -77,33 +84,33 @@ function sourceNotes({ fills }: RefillPlan): string[] {
       : []),
     ...Array.from(
       stale,
-      (shown) =>
-        `${shown} is not in sync, so records that were deleted or erased without it may be back`,
+      (displayPath) =>
+        `${displayPath} is not in sync, so records that were deleted or erased without it may be back`,
     ),
   ]
 }
 
 /** Throws InvalidInputError if no source is a copy of the log. */
-export function refuseUnrelated({ shown }: RepairTarget, plan: RefillPlan): void {
+export function refuseUnrelated({ displayPath }: RepairTarget, plan: RefillPlan): void {
   if (!plan.isUnrelated) return
   const reasons = [...plan.problems, ...shortfalls(plan)].join('; ')
   throw new InvalidInputError(
-    `${shown} cannot be repaired from another history: ${reasons}; nothing was changed`,
+    `${displayPath} cannot be repaired from another history: ${reasons}; nothing was changed`,
     {
-      file: shown,
+      file: displayPath,
       hint: 'name a replica, a mirror or a backup of this partition; "kafkats diff" compares two logs',
     },
   )
 }
 
 /** Throws LossNotAcceptedError unless the plan repairs everything. */
-export function refuseIncomplete({ shown }: RepairTarget, plan: RefillPlan): void {
+export function refuseIncomplete({ displayPath }: RepairTarget, plan: RefillPlan): void {
   if (shortfalls(plan).length === 0) return
   const reasons = [...shortfalls(plan), ...plan.problems].join('; ')
   throw new LossNotAcceptedError(
-    `${shown} cannot be repaired completely: ${reasons}; nothing was changed`,
+    `${displayPath} cannot be repaired completely: ${reasons}; nothing was changed`,
     {
-      file: shown,
+      file: displayPath,
       hint: 'add another --from, or give --accept-loss to repair the rest and keep every intact batch',
     },
   )

@@ -8,13 +8,13 @@ import { topicIdIn } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../../sources/locate/source.ts'
 import { type OneOrList, repairEach, type RepairObservers } from '../each.ts'
-import type { RecoverOptions } from '../recover.ts'
+import type { PartitionRecoveryOptions } from '../recover.ts'
 import { withRemainingDamage } from '../remaining-damage.ts'
 import type { RepairResult } from '../result.ts'
 import { repairTargets } from '../target.ts'
-import { ClusterView } from './cluster-view.ts'
+import { RefillCluster } from './cluster-view.ts'
 import { rebuildPartition, refillPartition } from './refill.ts'
-import { Replica } from './replica.ts'
+import { LogCopy } from './replica.ts'
 
 /**
  * Repairs each partition of `source` from its copies in `from`. If `from` is a cluster, all other
@@ -26,13 +26,13 @@ import { Replica } from './replica.ts'
 export function refillEach(
   source: Source,
   from: Source,
-  options: RecoverOptions,
+  options: PartitionRecoveryOptions,
   observers: RepairObservers,
 ): Promise<OneOrList<RepairResult>> {
   const found = from.named.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
   const all = [...new Map(found.map((each) => [each.dir, each])).values()]
   const byName = Map.groupBy(all, nameOf)
-  const cluster = new ClusterView(source, from)
+  const cluster = new RefillCluster(source, from)
   // A lost replica that was not in sync is skipped if no source has it, because its broker will
   // fetch it again.
   const lost = cluster
@@ -43,7 +43,7 @@ export function refillEach(
     source,
     lost.map(({ path }) => path),
   )
-  for (const each of [source, from]) each.notePassedOver()
+  for (const each of [source, from]) each.noteSkippedEntries()
   const named = new Set(
     from.named.map((each) => (each.kind === 'file' ? each.partition : each).dir),
   )
@@ -64,24 +64,32 @@ export function refillEach(
   )
   if ([...copies.values()].every(({ length }) => length === 0)) {
     throw new InvalidArgumentError(
-      `there is no other copy of ${source.paths.join(', ')} in ${from.shown(from.paths.join(', '))}`,
+      `there is no other copy of ${source.paths.join(', ')} in ${from.toDisplayText(from.paths.join(', '))}`,
       {
         hint: 'name another replica, a mirror or a backup: its partition directory, or what holds that',
       },
     )
   }
-  const repair = (target: PartitionPath, own: RecoverOptions): RepairResult => {
+  const repair = (
+    target: PartitionPath,
+    partitionOptions: PartitionRecoveryOptions,
+  ): RepairResult => {
     const paths = copies.get(target.dir) ?? []
     const isrOf = cluster.isrAmong(target, paths)
     const others = paths.map(
-      (each) => new Replica(each.fs, { ...each, shown: from.shown(each.shown) }, isrOf(each)),
+      (each) =>
+        new LogCopy(
+          each.fs,
+          { ...each, displayPath: from.toDisplayText(each.displayPath) },
+          isrOf(each),
+        ),
     )
     const gone = lostByDir.get(target.dir)
     const result =
       gone === undefined
-        ? refillPartition(target, others, own)
-        : rebuildPartition(gone, others, own)
-    return withRemainingDamage(result, target, own)
+        ? refillPartition(target, others, partitionOptions)
+        : rebuildPartition(gone, others, partitionOptions)
+    return withRemainingDamage(result, target, partitionOptions)
   }
   return repairEach(source, options, repair, observers, { targets, locksEach: true })
 }

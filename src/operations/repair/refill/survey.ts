@@ -5,7 +5,7 @@
  */
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { isPlaceholder } from '../../../records/placeholder.ts'
-import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
+import type { DamagedSegmentBytes, PlacedBatch, LogCopy } from './replica.ts'
 
 /** The number of batches after a change of the leader epoch whose epochs are checked. */
 const MAX_DOUBTED_RUN = 16
@@ -53,7 +53,7 @@ export interface LoneBatch {
 }
 
 /** The findings of one walk over a whole log, which the constructor makes. */
-export class Survey {
+export class LogSurvey {
   /**
    * The gaps in log order. The last one is always the log end, whether or not anything is missing
    * there.
@@ -69,33 +69,33 @@ export class Survey {
    */
   lastRewritten: bigint | undefined
   hasTransactions = false
-  readonly #log: Replica
-  #index = 0
+  readonly #log: LogCopy
+  #segmentIndex = 0
   #last: PlacedBatch | undefined
   /** The last batch, apart from markers that replace lost ones. */
   #lastOriginal: PlacedBatch | undefined
   /** The epoch that `leader-epoch-checkpoint` has for the last batch. */
-  #listed: number | undefined
+  #checkpointedEpoch: number | undefined
   #sinceChange = 0
   #lone: LoneBatch | undefined
-  #damage: DamagedBytes | undefined
+  #damage: DamagedSegmentBytes | undefined
   /** The number of gaps whose `after` has been set. */
-  #closed = 0
+  #closedGapCount = 0
 
   /** @param misplaced batches that are known to have wrong offsets, and count as damage */
-  constructor(log: Replica, misplaced: readonly PlacedBatch[] = []) {
+  constructor(log: LogCopy, misplaced: readonly PlacedBatch[] = []) {
     this.#log = log
     for (const found of log.walk(0n, misplaced)) {
       while (this.#segment < found.segment) this.#endSegment()
       if (found.kind === 'batch') this.#take(found)
       else this.#damage = found
     }
-    while (this.#index < log.bases.length) this.#endSegment()
+    while (this.#segmentIndex < log.bases.length) this.#endSegment()
     this.#keepLone()
   }
 
   get #segment(): bigint {
-    return this.#log.bases[this.#index] ?? MAX_INT64
+    return this.#log.bases[this.#segmentIndex] ?? MAX_INT64
   }
 
   get #nextOffset(): bigint {
@@ -110,10 +110,10 @@ export class Survey {
     }
     if (this.#damage !== undefined) this.#addGap('inside', batch.baseOffset)
     if (batch.baseOffset !== this.#last?.endOffset) this.#keepLone()
-    const followsGap = this.#closed < this.gaps.length
+    const followsGap = this.#closedGapCount < this.gaps.length
     this.#lone = skipsOffsets || (followsGap && batch.position > 0) ? { batch, from } : undefined
-    if (followsGap) for (const gap of this.gaps.slice(this.#closed)) gap.after = batch
-    this.#closed = this.gaps.length
+    if (followsGap) for (const gap of this.gaps.slice(this.#closedGapCount)) gap.after = batch
+    this.#closedGapCount = this.gaps.length
     this.#checkEpoch(batch)
     this.hasTransactions ||= batch.view.isTransactional
     this.first ??= batch
@@ -136,19 +136,19 @@ export class Survey {
     const last = this.#last
     const listed = this.#log.listedEpoch(batch.baseOffset)
     this.#sinceChange =
-      batch.epoch === last?.epoch && listed === this.#listed ? this.#sinceChange + 1 : 0
+      batch.epoch === last?.epoch && listed === this.#checkpointedEpoch ? this.#sinceChange + 1 : 0
     if (this.#sinceChange >= MAX_DOUBTED_RUN) return
-    this.#listed = listed
+    this.#checkpointedEpoch = listed
     if (last !== undefined && batch.epoch < last.epoch) this.doubtedEpochs.add(last).add(batch)
-    else if (!this.#log.believesEpoch(batch)) this.doubtedEpochs.add(batch)
+    else if (!this.#log.hasPlausibleEpoch(batch)) this.doubtedEpochs.add(batch)
   }
 
   #endSegment(): void {
-    const next = this.#log.bases[this.#index + 1]
+    const next = this.#log.bases[this.#segmentIndex + 1]
     if (next === undefined) this.#addGap('log-end', MAX_INT64)
     else if (this.#damage !== undefined || this.#nextOffset < next)
       this.#addGap('segment-end', next)
-    this.#index++
+    this.#segmentIndex++
   }
 
   #addGap(where: Gap['where'], to: bigint): void {

@@ -7,19 +7,19 @@ import type { Assignment } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { ConsumerGroup } from './group.ts'
 import { checkMemberEpoch } from './heartbeat-check.ts'
-import { LEAVING_STATIC, newMember, patternOf, type ConsumerMember } from './member.ts'
-import type { Goal } from './reconciliation.ts'
+import { STATIC_LEAVE_EPOCH, newMember, patternOf, type ConsumerMember } from './member.ts'
+import type { ReconciliationGoal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
 import {
   memberRecord,
   memberTombstones,
   patternTombstone,
-  progressRecord,
+  currentAssignmentRecord,
   targetRecord,
 } from './records.ts'
 
 /** The identity that a request claims for its member. */
-export interface Claim {
+export interface MemberClaim {
   readonly memberId: string
   /**
    * The member epoch in the request. It is undefined for a member of the classic protocol, whose
@@ -28,7 +28,7 @@ export interface Claim {
   readonly epoch: number | undefined
   readonly instanceId: string | null
   /** The partitions that the member reports as its own. */
-  readonly owned: Goal['owned']
+  readonly owned: ReconciliationGoal['owned']
   readonly isJoining: boolean
 }
 
@@ -47,7 +47,7 @@ export interface Admitted {
  * @param records receives the records that replace a static member
  * @throws GroupRefusal
  */
-export function admit(group: ConsumerGroup, claim: Claim, records: GroupRecord[]): Admitted {
+export function admit(group: ConsumerGroup, claim: MemberClaim, records: GroupRecord[]): Admitted {
   if (claim.instanceId !== null) return admitStatic(group, claim.instanceId, claim, records)
   const { memberId, epoch, isJoining } = claim
   const known = group.members.get(memberId)
@@ -60,7 +60,7 @@ export function admit(group: ConsumerGroup, claim: Claim, records: GroupRecord[]
 function admitStatic(
   group: ConsumerGroup,
   instanceId: string,
-  claim: Claim,
+  claim: MemberClaim,
   records: GroupRecord[],
 ): Admitted {
   const { memberId, epoch, isJoining } = claim
@@ -71,7 +71,7 @@ function admitStatic(
     return { member }
   }
   if (holder === undefined) return { member: group.members.get(memberId) ?? newMember(memberId) }
-  const isReleased = holder.epoch === LEAVING_STATIC || holder.classic !== null
+  const isReleased = holder.epoch === STATIC_LEAVE_EPOCH || holder.classic !== null
   if (epoch !== undefined && !isReleased) {
     throw new GroupRefusal(
       'UNRELEASED_INSTANCE_ID',
@@ -85,13 +85,17 @@ function admitStatic(
     ...memberTombstones(groupId, holder.memberId),
     memberRecord(groupId, member),
     targetRecord(groupId, memberId, target),
-    progressRecord(groupId, member),
+    currentAssignmentRecord(groupId, member),
   )
   // Another member may already have the new id, and is then overwritten. If it is the last
   // subscriber of its regular expression, nothing else would delete that expression's record.
-  const lost = memberId === holder.memberId ? undefined : patternOf(group.members.get(memberId))
-  if (lost !== undefined && group.subscribersOf(lost) === 1 + Number(patternOf(holder) === lost)) {
-    records.push(patternTombstone(groupId, lost))
+  const overwrittenPattern =
+    memberId === holder.memberId ? undefined : patternOf(group.members.get(memberId))
+  if (
+    overwrittenPattern !== undefined &&
+    group.subscribersOf(overwrittenPattern) === 1 + Number(patternOf(holder) === overwrittenPattern)
+  ) {
+    records.push(patternTombstone(groupId, overwrittenPattern))
   }
   return { member, replaced: holder.memberId }
 }

@@ -8,14 +8,14 @@ import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { Admitted } from './admission.ts'
 import type { ConsumerGroup } from './group.ts'
-import { isSameProgress, type ConsumerMember } from './member.ts'
-import { reconcile, type Goal } from './reconciliation.ts'
-import { epochRecord, partitionMetadataTombstone, progressRecord } from './records.ts'
-import { membershipWith, metadataHashInSteps, type Membership } from './subscriptions.ts'
+import { isSameCurrentAssignment, type ConsumerMember } from './member.ts'
+import { reconcile, type ReconciliationGoal } from './reconciliation.ts'
+import { epochRecord, partitionMetadataTombstone, currentAssignmentRecord } from './records.ts'
+import { membershipWith, metadataHashInSteps, type MembershipView } from './subscriptions.ts'
 import { computeTargets } from './target.ts'
 
 /** A member's request, as the input of {@link advance}. */
-export interface Advance {
+export interface MemberUpdate {
   readonly group: ConsumerGroup
   readonly admitted: Admitted
   /** The member with the fields of this request applied. */
@@ -25,7 +25,7 @@ export interface Advance {
    */
   readonly isChanged: boolean
   /** The partitions that the member reports as its own. */
-  readonly owned: Goal['owned']
+  readonly owned: ReconciliationGoal['owned']
   readonly image: MetadataImage
   /** The assignor to use if no member prefers one. */
   readonly fallbackAssignor: string
@@ -40,14 +40,14 @@ export interface Advance {
  * @param records receives the records that describe these changes
  * @returns the member as it will be after the records are written
  */
-export function* advance(change: Advance, records: GroupRecord[]): Steps<ConsumerMember> {
+export function* advance(change: MemberUpdate, records: GroupRecord[]): Steps<ConsumerMember> {
   const { group, admitted, updated, image } = change
   const { groupId } = group
   const { replaced } = admitted
   const gone = new Set(replaced === undefined || replaced === updated.memberId ? [] : [replaced])
   let { epoch } = group
-  let membership: Membership | undefined
-  if (change.isChanged || group.comparedRevision !== image.topicsRevision) {
+  let membership: MembershipView | undefined
+  if (change.isChanged || group.checkedTopicsRevision !== image.topicsRevision) {
     yield
     membership = membershipWith(group, { gone, updated })
     yield
@@ -74,11 +74,11 @@ export function* advance(change: Advance, records: GroupRecord[]): Steps<Consume
   const next = yield* reconcile(updated, {
     target,
     epoch: Math.max(epoch, group.assignmentEpoch),
-    isHeld: (topicId, partition) => group.isHeld(topicId, partition),
+    isOwned: (topicId, partition) => group.isOwned(topicId, partition),
     owned: change.owned,
   })
-  if (isSameProgress(next, updated)) return next
+  if (isSameCurrentAssignment(next, updated)) return next
   yield
-  records.push(progressRecord(groupId, next))
+  records.push(currentAssignmentRecord(groupId, next))
   return next
 }

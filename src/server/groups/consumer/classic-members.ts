@@ -11,7 +11,7 @@ import { isLongName } from '../../long-names.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
-import { readSubscription, withTopicIds, writeAssignment } from './embedded-protocol.ts'
+import { readSubscription, resolveTopicIds, writeAssignment } from './embedded-protocol.ts'
 import type { ConsumerGroup } from './group.ts'
 import {
   isSameSet,
@@ -98,7 +98,7 @@ export class ClassicMembers {
         admitted,
         updated,
         isChanged: !isSameSet(updated.topicNames, member.topicNames),
-        owned: withTopicIds(ownedPartitions, image),
+        owned: resolveTopicIds(ownedPartitions, image),
         image,
         fallbackAssignor: settings.assignors()[0] ?? '',
       },
@@ -149,7 +149,7 @@ export class ClassicMembers {
       )
     }
     if (group.epoch > member.epoch && member.state !== MEMBER_STATES.unrevoked) {
-      this.#limitJoin(group, member)
+      this.#startJoinTimeout(group, member)
       throw new GroupRefusal('REBALANCE_IN_PROGRESS', `Member ${member.memberId} should rejoin.`)
     }
     this.#membership.timersOf(group, member.memberId).sync.stop()
@@ -172,7 +172,7 @@ export class ClassicMembers {
       member.epoch < group.epoch ||
       member.state === MEMBER_STATES.unrevoked ||
       (member.state === MEMBER_STATES.unreleased && !isWaiting(group, member))
-    if (mustJoin) this.#limitJoin(group, member)
+    if (mustJoin) this.#startJoinTimeout(group, member)
     return mustJoin ? 'REBALANCE_IN_PROGRESS' : 'NONE'
   }
 
@@ -193,7 +193,7 @@ export class ClassicMembers {
    * Starts the rebalance timeout of a member that has been told to join again, unless it is already
    * running. The member is removed if it does not join in time.
    */
-  #limitJoin(group: ConsumerGroup, { memberId, rebalanceTimeoutMs }: ConsumerMember): void {
+  #startJoinTimeout(group: ConsumerGroup, { memberId, rebalanceTimeoutMs }: ConsumerMember): void {
     const { join } = this.#membership.timersOf(group, memberId)
     if (join.isRunning) return
     join.start(rebalanceTimeoutMs, () => this.#membership.expire(group.groupId, memberId))
@@ -258,24 +258,30 @@ function findLeaving(
  * A cache of {@link hasUnreleasedPartitions}, valid for one revision of the group. Each heartbeat
  * needs the result, and a member may have 100,000 partitions.
  */
-const WAITING = new WeakMap<
+const UNRELEASED_CACHE = new WeakMap<
   ConsumerMember,
   { readonly revision: number; readonly waits: boolean }
 >()
 
 function isWaiting(group: ConsumerGroup, member: ConsumerMember): boolean {
   const { revision } = group
-  let known = WAITING.get(member)
+  let known = UNRELEASED_CACHE.get(member)
   if (known?.revision !== revision)
-    WAITING.set(member, (known = { revision, waits: wantsHeld(group, member) }))
+    UNRELEASED_CACHE.set(
+      member,
+      (known = { revision, waits: hasUnreleasedPartitions(group, member) }),
+    )
   return known.waits
 }
 
 /** Whether another member still owns a partition of this member's target assignment. */
-function wantsHeld(group: ConsumerGroup, { memberId, assigned }: ConsumerMember): boolean {
+function hasUnreleasedPartitions(
+  group: ConsumerGroup,
+  { memberId, assigned }: ConsumerMember,
+): boolean {
   return [...(group.target(memberId) ?? [])].some(([topicId, partitions]) => {
     const own = new Set(assigned.get(topicId))
-    return partitions.some((partition) => !own.has(partition) && group.isHeld(topicId, partition))
+    return partitions.some((partition) => !own.has(partition) && group.isOwned(topicId, partition))
   })
 }
 

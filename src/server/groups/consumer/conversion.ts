@@ -6,7 +6,7 @@
  */
 import {
   NOTHING_ASSIGNED,
-  partitionCountOf,
+  countAssignedPartitions,
   type Assignment,
 } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
@@ -15,7 +15,7 @@ import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import { mapInSteps, type Steps } from '../../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
-import { GroupMember, sizeOfProtocols } from '../member.ts'
+import { ClassicGroupMember, sizeOfProtocols } from '../member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { readAssignment, readSubscription, writeAssignment } from './embedded-protocol.ts'
 import { ConsumerGroup } from './group.ts'
@@ -29,7 +29,7 @@ import {
 import {
   epochRecord,
   memberRecord,
-  progressRecord,
+  currentAssignmentRecord,
   targetEpochRecord,
   targetRecord,
 } from './records.ts'
@@ -87,7 +87,7 @@ export function isTooLargeToDowngrade(
   let bytes = 0
   for (const { memberId, classic } of members) {
     bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
-    bytes += BYTES_PER_PARTITION * partitionCountOf(group.target(memberId))
+    bytes += BYTES_PER_PARTITION * countAssignedPartitions(group.target(memberId))
     if (bytes > MAX_CONVERTED_BYTES) return true
   }
   return false
@@ -103,17 +103,20 @@ export function isTooLargeToDowngrade(
  * @throws GroupRefusal if the members' assignments are malformed, contain user data, have too many
  * partitions, or overlap
  */
-export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<GroupRecord[]> {
+export function* upgradeRecordsOf(
+  classic: ClassicGroup,
+  image: MetadataImage,
+): Steps<GroupRecord[]> {
   const { groupId, generation } = classic
   const group = new ConsumerGroup(groupId)
   let assignedCount = 0
   for (const member of classic.members.values()) {
     const converted = consumerMember(classic, member, image)
-    assignedCount += converted.assigned.size + partitionCountOf(converted.assigned)
+    assignedCount += converted.assigned.size + countAssignedPartitions(converted.assigned)
     if (assignedCount > MAX_UPGRADED_ASSIGNED)
       throw upgradeRefusal(groupId, 'its members have too many partitions')
     for (const [topicId, partitions] of converted.assigned) {
-      if (partitions.some((partition) => group.isHeld(topicId, partition)))
+      if (partitions.some((partition) => group.isOwned(topicId, partition)))
         throw upgradeRefusal(groupId, 'two of its members have the same partition')
     }
     yield
@@ -121,7 +124,7 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
     yield
     yield* prepareNames(record)
     group.replay(record)
-    group.replay(progressRecord(groupId, converted))
+    group.replay(currentAssignmentRecord(groupId, converted))
     yield
   }
   const members = group.members.values()
@@ -133,10 +136,10 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
     ...subscriptions,
     epochRecord(groupId, generation, hash),
     ...(yield* mapInSteps(members, (each) =>
-      targetRecord(groupId, each.memberId, existing(each.assigned, image)),
+      targetRecord(groupId, each.memberId, withExistingPartitions(each.assigned, image)),
     )),
     targetEpochRecord(groupId, generation),
-    ...(yield* mapInSteps(members, (member) => progressRecord(groupId, member))),
+    ...(yield* mapInSteps(members, (member) => currentAssignmentRecord(groupId, member))),
   ]
 }
 
@@ -145,7 +148,7 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
  * of an earlier topic with the same name would otherwise take the place of an existing one in the
  * target.
  */
-function existing(assigned: Assignment, { topicsById }: MetadataImage): Assignment {
+function withExistingPartitions(assigned: Assignment, { topicsById }: MetadataImage): Assignment {
   const target = new Map<string, readonly number[]>()
   for (const [topicId, partitions] of assigned) {
     const count = topicsById.get(topicId)?.partitions.length ?? 0
@@ -166,7 +169,7 @@ export function upgradeRefusal(groupId: string, reason: string): GroupRefusal {
 
 function consumerMember(
   { groupId, generation, protocolName }: ClassicGroup,
-  member: GroupMember,
+  member: ClassicGroupMember,
   image: MetadataImage,
 ): ConsumerMember {
   // The group has not selected a protocol yet during its first join phase.
@@ -213,7 +216,7 @@ function consumerMember(
  * Kafka: classic/ClassicGroup.java, fromConsumerGroup
  * @param change the ids of the members that leave, and the member that replaces a static one
  */
-export function downgraded(
+export function toClassicGroup(
   group: ConsumerGroup,
   change: { readonly gone: ReadonlySet<string>; readonly joining?: ConsumerMember | undefined },
   { image, clock }: { readonly image: MetadataImage; readonly clock: Clock },
@@ -258,11 +261,11 @@ function classicMember(
   target: Assignment,
   protocolName: string | null,
   { image, clock }: { readonly image: MetadataImage; readonly clock: Clock },
-): GroupMember {
+): ClassicGroupMember {
   const { memberId, instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } = member
   const protocols = classic?.supportedProtocols ?? []
   const metadata = protocols.find(({ name }) => name === protocolName)?.metadata
-  return new GroupMember(
+  return new ClassicGroupMember(
     { memberId, groupInstanceId: instanceId, clientId, clientHost },
     {
       clock,

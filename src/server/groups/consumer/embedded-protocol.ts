@@ -28,7 +28,7 @@ import { assignmentIn } from './records.ts'
  * The newest known version. A later version is read as this one, because versions only add fields
  * at the end.
  */
-const [, NEWEST] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
+const [, NEWEST_VERSION] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
 /**
  * The maximum number of array elements in a subscription: the topics that it names, and the topics
  * and partitions that the member owns.
@@ -52,7 +52,10 @@ interface TopicPartitions {
 export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription {
   const reader = new ProtocolReader(metadata, { maxElements: MAX_ELEMENTS })
   if (topicCountOf(metadata) > MAX_TOPICS) throw reader.error('there are too many topics')
-  const subscription = CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, Math.min(reader.int16(), NEWEST))
+  const subscription = CONSUMER_PROTOCOL_SUBSCRIPTION.read(
+    reader,
+    Math.min(reader.int16(), NEWEST_VERSION),
+  )
   if (isLongName(subscription.rackId) || subscription.topics.some(isLongName)) {
     throw reader.error(`a name has more than ${MAX_NAME_LENGTH} characters`)
   }
@@ -69,7 +72,7 @@ export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription
 const STALE_PARTITIONS = 10_000
 
 /** Replaces topic names by topic ids, and leaves out the topics that do not exist. */
-export function withTopicIds(
+export function resolveTopicIds(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
   image: MetadataImage,
 ): TopicPartitions[] {
@@ -91,7 +94,7 @@ export function readAssignment(
   const reader = new ProtocolReader(bytes, { maxElements: MAX_ASSIGNED })
   const { assignedPartitions, userData } = CONSUMER_PROTOCOL_ASSIGNMENT.read(
     reader,
-    Math.min(reader.int16(), NEWEST),
+    Math.min(reader.int16(), NEWEST_VERSION),
   )
   for (const { topic, partitions } of assignedPartitions) {
     // The range is checked because the partition numbers become keys of maps; see `int32Key`.
@@ -101,7 +104,7 @@ export function readAssignment(
   // Topics without partitions are dropped, because Kafka 4.1 cannot always load a member that has
   // one.
   const filled = assignedPartitions.filter(({ partitions }) => partitions.length > 0)
-  const assignment = assignmentIn(withTopicIds(filled, image))
+  const assignment = assignmentIn(resolveTopicIds(filled, image))
   return { assignment, hasUserData: (userData?.length ?? 0) > 0 }
 }
 
@@ -114,7 +117,7 @@ export function writeAssignment(
   metadata: Buffer,
   image: MetadataImage,
 ): Buffer {
-  const version = Math.min(new ProtocolReader(metadata).int16(), NEWEST)
+  const version = Math.min(new ProtocolReader(metadata).int16(), NEWEST_VERSION)
   const assignedPartitions = [...assignment].flatMap(([topicId, partitions]) => {
     const topic = image.topicsById.get(topicId)?.name
     return topic === undefined ? [] : [{ topic, partitions }]

@@ -1,7 +1,7 @@
 import { ChurnedMap } from '../../../base/collections/churned-map.ts'
 import {
   NOTHING_ASSIGNED,
-  partitionCountOf,
+  countAssignedPartitions,
   type Assignment,
 } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../base/collections/java-order.ts'
@@ -11,7 +11,7 @@ import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { coordinatorHash } from '../../../internal-topics/coordinator-partition.ts'
 import {
-  LEAVING,
+  LEAVE_EPOCH,
   MEMBER_STATES,
   newMember,
   patternOf,
@@ -91,7 +91,7 @@ export class ConsumerGroup {
   /**
    * The id of the member that owns or is still revoking each partition, by topic id and partition.
    */
-  readonly #holders = new ChurnedMap<string, Map<number, string>>()
+  readonly #owners = new ChurnedMap<string, Map<number, string>>()
   readonly #lists = new SharedLists()
   #targetBytes = 0
   /**
@@ -119,7 +119,7 @@ export class ConsumerGroup {
    * The `topicsRevision` of the metadata image against which {@link metadataHash} was last checked.
    * If it is undefined or differs from the current one, the next heartbeat computes the hash again.
    */
-  comparedRevision: object | undefined
+  checkedTopicsRevision: object | undefined
   /** The number of offset commits. Work that pauses compares it to detect a commit in between. */
   commitCount = 0
   /** The listener that `GroupUsage` sets. It is called for each replayed record. */
@@ -203,9 +203,9 @@ export class ConsumerGroup {
   }
 
   get #partitionBytes(): number {
-    let held = 0
-    for (const { size } of this.#holders.values()) held += TOPIC_BYTES + size * PARTITION_BYTES
-    return Math.max(held, this.#targetBytes, this.#assignedBytes)
+    let ownedBytes = 0
+    for (const { size } of this.#owners.values()) ownedBytes += TOPIC_BYTES + size * PARTITION_BYTES
+    return Math.max(ownedBytes, this.#targetBytes, this.#assignedBytes)
   }
 
   /**
@@ -219,7 +219,8 @@ export class ConsumerGroup {
     records: readonly GroupRecord[],
   ): boolean {
     if (records.length === 0) return false
-    if (partitionCountOf(next.assigned) > partitionCountOf(before.assigned)) return true
+    if (countAssignedPartitions(next.assigned) > countAssignedPartitions(before.assigned))
+      return true
     // Use the list that is stored under the new member id, which differs from that of `before` if a
     // static member is being replaced.
     const { topicNames } = this.#members.get(next.memberId) ?? before
@@ -265,8 +266,8 @@ export class ConsumerGroup {
   }
 
   /** Whether a member owns the partition or is still revoking it. */
-  isHeld(topicId: string, partition: number): boolean {
-    return this.#holders.get(topicId)?.has(partition) === true
+  isOwned(topicId: string, partition: number): boolean {
+    return this.#owners.get(topicId)?.has(partition) === true
   }
 
   subscribersOf(pattern: string): number {
@@ -319,7 +320,7 @@ export class ConsumerGroup {
         )
         break
       case 'ConsumerGroupCurrentMemberAssignment':
-        this.#replayProgress(record.key.memberId, record.value)
+        this.#replayCurrentAssignment(record.key.memberId, record.value)
         break
       case 'ConsumerGroupRegularExpression':
         this.#replayPattern(record.key.regularExpression, record.value)
@@ -362,7 +363,7 @@ export class ConsumerGroup {
     })
   }
 
-  #replayProgress(
+  #replayCurrentAssignment(
     memberId: string,
     value: Extract<GroupRecord, { type: 'ConsumerGroupCurrentMemberAssignment' }>['value'],
   ): void {
@@ -370,7 +371,7 @@ export class ConsumerGroup {
     if (value === null) {
       if (before === undefined) return
       const gone = { assigned: NOTHING_ASSIGNED, revoking: NOTHING_ASSIGNED }
-      this.#put({ ...before, ...gone, epoch: LEAVING, previousEpoch: LEAVING })
+      this.#put({ ...before, ...gone, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH })
       return
     }
     this.#assignedAtMs = performance.now()
@@ -437,9 +438,9 @@ export class ConsumerGroup {
     for (const assignment of [member.assigned, member.revoking]) {
       this.#assignedBytes += sizeOfTarget(assignment)
       for (const [topicId, partitions] of assignment) {
-        let holders = this.#holders.get(topicId)
-        if (holders === undefined) this.#holders.set(topicId, (holders = new Map<number, string>()))
-        for (const partition of partitions) holders.set(partition, memberId)
+        let owners = this.#owners.get(topicId)
+        if (owners === undefined) this.#owners.set(topicId, (owners = new Map<number, string>()))
+        for (const partition of partitions) owners.set(partition, memberId)
       }
     }
   }
@@ -453,7 +454,7 @@ export class ConsumerGroup {
       // Free this memory, because an empty group may stay for a week and counts against no limit on
       // bytes.
       this.#topicNames = new SubscriberCounts()
-      this.comparedRevision = undefined
+      this.checkedTopicsRevision = undefined
     }
     this.timers.get(memberId)?.stop()
     this.timers.delete(memberId)
@@ -479,18 +480,18 @@ export class ConsumerGroup {
         const kept = next.get(topicId)
         if (kept !== undefined && partitions.every((partition, i) => partition === kept[i]))
           continue
-        const holders = this.#holders.get(topicId)
+        const owners = this.#owners.get(topicId)
         for (const partition of partitions) {
-          if (holders?.get(partition) === memberId) holders.delete(partition)
+          if (owners?.get(partition) === memberId) owners.delete(partition)
         }
-        if (holders?.size === 0) this.#holders.delete(topicId)
+        if (owners?.size === 0) this.#owners.delete(topicId)
       }
     }
   }
 }
 
 function sizeOfTarget(target = NOTHING_ASSIGNED): number {
-  return target.size * TARGET_TOPIC_BYTES + partitionCountOf(target) * TARGET_PARTITION_BYTES
+  return target.size * TARGET_TOPIC_BYTES + countAssignedPartitions(target) * TARGET_PARTITION_BYTES
 }
 
 /** Whether a member has fully reached its target assignment of this epoch. */

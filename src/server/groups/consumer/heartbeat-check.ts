@@ -6,8 +6,8 @@ import {
   MAX_NAME_LENGTH,
   MAX_SUBSCRIPTION_LENGTH,
 } from '../../long-names.ts'
-import { JOINING, LEAVING, LEAVING_STATIC, type ConsumerMember } from './member.ts'
-import type { Goal } from './reconciliation.ts'
+import { JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH, type ConsumerMember } from './member.ts'
+import type { ReconciliationGoal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
 
 /** The first version of ConsumerGroupHeartbeat in which members generate their own ids. */
@@ -26,15 +26,15 @@ export function checkHeartbeat(
   assignors: readonly string[],
 ): void {
   const { memberEpoch, serverAssignor } = request
-  if (apiVersion >= OWN_ID_VERSION || memberEpoch > JOINING || memberEpoch === LEAVING) {
-    checkText(request.memberId, 'MemberId')
+  if (apiVersion >= OWN_ID_VERSION || memberEpoch > JOIN_EPOCH || memberEpoch === LEAVE_EPOCH) {
+    checkNotBlank(request.memberId, 'MemberId')
   }
-  checkText(request.groupId, 'GroupId')
-  checkText(request.instanceId, 'InstanceId')
-  checkText(request.rackId, 'RackId')
+  checkNotBlank(request.groupId, 'GroupId')
+  checkNotBlank(request.instanceId, 'InstanceId')
+  checkNotBlank(request.rackId, 'RackId')
   // Only a joining member's id is limited. An id that the broker has generated for a classic member
   // is longer than its client id, and may exceed the limit.
-  const newId = memberEpoch === JOINING ? request.memberId : null
+  const newId = memberEpoch === JOIN_EPOCH ? request.memberId : null
   const { clientId, instanceId, rackId, subscribedTopicNames: topics } = request
   if ([newId, clientId, instanceId, rackId].some(isLongName) || topics?.some(isLongName) === true) {
     throw invalid(`An id or a name has more than ${MAX_NAME_LENGTH} characters.`)
@@ -42,7 +42,7 @@ export function checkHeartbeat(
   if (isLongSubscription(topics ?? [])) {
     throw invalid(`The subscribed topics have more than ${MAX_SUBSCRIPTION_LENGTH} characters.`)
   }
-  if (memberEpoch === JOINING) {
+  if (memberEpoch === JOIN_EPOCH) {
     if (request.rebalanceTimeoutMs === -1) {
       throw invalid('RebalanceTimeoutMs must be provided in first request.')
     }
@@ -54,9 +54,9 @@ export function checkHeartbeat(
         'Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.',
       )
     }
-  } else if (memberEpoch === LEAVING_STATIC) {
+  } else if (memberEpoch === STATIC_LEAVE_EPOCH) {
     if (request.instanceId === null) throw invalid("InstanceId can't be null.")
-  } else if (memberEpoch < LEAVING_STATIC) {
+  } else if (memberEpoch < STATIC_LEAVE_EPOCH) {
     throw invalid('MemberEpoch is invalid.')
   }
   if (serverAssignor !== null && !assignors.includes(serverAssignor)) {
@@ -76,9 +76,9 @@ export function checkHeartbeat(
 export function checkMemberEpoch(
   member: ConsumerMember,
   epoch: number,
-  owned: Goal['owned'],
+  owned: ReconciliationGoal['owned'],
 ): void {
-  if (epoch === JOINING || epoch === member.epoch) return
+  if (epoch === JOIN_EPOCH || epoch === member.epoch) return
   const isLate = epoch < member.epoch
   if (isLate && epoch === member.previousEpoch && isPartOf(owned, member.assigned)) return
   throw new GroupRefusal(
@@ -87,7 +87,7 @@ export function checkMemberEpoch(
   )
 }
 
-function isPartOf(owned: Goal['owned'], assigned: Assignment): boolean {
+function isPartOf(owned: ReconciliationGoal['owned'], assigned: Assignment): boolean {
   if (owned === null) return false
   const has = lookupIn(assigned)
   return owned.every(
@@ -97,7 +97,7 @@ function isPartOf(owned: Goal['owned'], assigned: Assignment): boolean {
 }
 
 /** Refuses a string that is empty or only whitespace. Null is accepted. */
-function checkText(value: string | null, name: string): void {
+function checkNotBlank(value: string | null, name: string): void {
   if (value?.trim() === '') throw invalid(`${name} can't be empty.`)
 }
 

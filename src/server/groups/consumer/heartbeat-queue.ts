@@ -1,7 +1,7 @@
 import type { Steps } from '../../../base/concurrency/steps.ts'
 
 /** A request in the queue of its group. `wake` resumes it once it is first. */
-interface Place {
+interface QueueEntry {
   readonly memberId: string
   wake?: () => void
 }
@@ -13,11 +13,11 @@ interface Place {
  */
 export class HeartbeatQueue {
   /** The unanswered requests, by group id. The first of each queue is being handled. */
-  readonly #queues = new Map<string, Place[]>()
+  readonly #queues = new Map<string, QueueEntry[]>()
 
   /** Whether a request of the member is waiting or being handled. */
   has(groupId: string, memberId: string): boolean {
-    return this.#queues.get(groupId)?.some((place) => place.memberId === memberId) === true
+    return this.#queues.get(groupId)?.some((entry) => entry.memberId === memberId) === true
   }
 
   /**
@@ -30,12 +30,12 @@ export class HeartbeatQueue {
   ): Steps<Result> {
     const queue = this.#queues.get(groupId) ?? []
     this.#queues.set(groupId, queue)
-    const place: Place = { memberId }
+    const entry: QueueEntry = { memberId }
     try {
-      if (queue.push(place) > 1) yield new Promise<void>((resolve) => (place.wake = resolve))
+      if (queue.push(entry) > 1) yield new Promise<void>((resolve) => (entry.wake = resolve))
       return yield* steps
     } finally {
-      queue.splice(queue.indexOf(place), 1)
+      queue.splice(queue.indexOf(entry), 1)
       if (queue.length === 0) this.#queues.delete(groupId)
       else queue[0]?.wake?.()
     }

@@ -2,7 +2,7 @@ import type { Assignment } from '../../../assignors/assignment.ts'
 import { isSameAssignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash } from '../../../base/collections/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import { isWide } from '../../long-names.ts'
+import { isTwoByteString } from '../../long-names.ts'
 import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'
 
 /**
@@ -24,9 +24,9 @@ export const MEMBER_STATES = {
  * The special member epochs of a heartbeat: a member joins, a member leaves, or a static member
  * leaves and intends to return.
  */
-export const JOINING = 0
-export const LEAVING = -1
-export const LEAVING_STATIC = -2
+export const JOIN_EPOCH = 0
+export const LEAVE_EPOCH = -1
+export const STATIC_LEAVE_EPOCH = -2
 
 /**
  * A member of a consumer group (KIP-848). The object is immutable, so each change creates a new
@@ -121,7 +121,7 @@ export function sizeOfNames(names: readonly string[]): number {
   const known = sizes.get(names)
   if (known !== undefined) return known
   const size = names.reduce(
-    (sum, name) => sum + NAME_BYTES + name.length * (isWide(name) ? 2 : 1),
+    (sum, name) => sum + NAME_BYTES + name.length * (isTwoByteString(name) ? 2 : 1),
     0,
   )
   sizes.set(names, size)
@@ -173,7 +173,7 @@ function isSameClassic(a: ClassicMemberMetadata | null, b: ClassicMemberMetadata
  * Whether two members would have the same value in their ConsumerGroupCurrentMemberAssignment
  * records.
  */
-export function isSameProgress(a: ConsumerMember, b: ConsumerMember): boolean {
+export function isSameCurrentAssignment(a: ConsumerMember, b: ConsumerMember): boolean {
   return (
     a.epoch === b.epoch &&
     a.previousEpoch === b.previousEpoch &&

@@ -1,7 +1,7 @@
 import {
   type Assignment,
   isSameAssignment,
-  partitionCountOf,
+  countAssignedPartitions,
 } from '../../../assignors/assignment.ts'
 import { randomUuid } from '../../../base/bytes/uuid.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
@@ -9,7 +9,7 @@ import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
-import { leavingAtOnce } from '../leaving.ts'
+import { leaveChunkSize } from '../leaving.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
 import { retryIfChanged, type Steps } from '../../../base/concurrency/steps.ts'
@@ -19,8 +19,8 @@ import { advance } from './advance.ts'
 import {
   isTooLargeToDowngrade,
   isTooLargeToUpgrade,
-  downgraded,
-  upgraded,
+  toClassicGroup,
+  upgradeRecordsOf,
   upgradeRefusal,
 } from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
@@ -28,9 +28,9 @@ import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
   isSameSet,
   isSameSubscription,
-  JOINING,
-  LEAVING,
-  LEAVING_STATIC,
+  JOIN_EPOCH,
+  LEAVE_EPOCH,
+  STATIC_LEAVE_EPOCH,
   MEMBER_STATES,
   patternOf,
   prepareNames,
@@ -45,7 +45,7 @@ import {
   memberRecord,
   memberTombstones,
   patternTombstone,
-  progressRecord,
+  currentAssignmentRecord,
 } from './records.ts'
 import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashOf } from './subscriptions.ts'
@@ -146,7 +146,7 @@ export class ConsumerMembership {
   /**
    * The ids of the members that have exceeded a timeout and are about to be removed, by group id.
    */
-  readonly #late = new Map<string, Set<string>>()
+  readonly #expired = new Map<string, Set<string>>()
   readonly #queue = new HeartbeatQueue()
 
   constructor(options: ConsumerMembershipOptions) {
@@ -186,17 +186,18 @@ export class ConsumerMembership {
     const { groupId, memberEpoch } = request
     const refusal = this.options.table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
-    if (memberEpoch === LEAVING || memberEpoch === LEAVING_STATIC) return this.#leave(request)
-    return yield* this.#stay(request)
+    if (memberEpoch === LEAVE_EPOCH || memberEpoch === STATIC_LEAVE_EPOCH)
+      return this.#leave(request)
+    return yield* this.#joinOrRenew(request)
   }
 
   /** Handles the heartbeat of a member that joins or stays in the group. */
-  *#stay(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+  *#joinOrRenew(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { memberEpoch } = request
     const { table, settings, patterns } = this.options
     const image = this.options.image()
     const { groupId, instanceId, topicPartitions: owned } = request
-    const isJoining = memberEpoch === JOINING
+    const isJoining = memberEpoch === JOIN_EPOCH
     const records: GroupRecord[] = []
     const { group, classic } = yield* this.#groupFor(groupId, isJoining, records)
     this.#checkRoom(group, request)
@@ -233,18 +234,18 @@ export class ConsumerMembership {
     const written = this.write(group, records, { batch, image })
     if (classic !== undefined) this.#converted(classic, written)
     this.restartSession(written, next)
-    this.#limitRevocation(written, updated, next)
+    this.#updateRevocationTimer(written, updated, next)
     if (isStale) patterns.resolve(groupId, request.maySee)
     const isFull =
       request.rebalanceTimeoutMs !== -1 &&
       (request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null) &&
       owned !== null
-    const isNews = isJoining || isFull || !isSameAssignment(member.assigned, next.assigned)
+    const sendsAssignment = isJoining || isFull || !isSameAssignment(member.assigned, next.assigned)
     return {
       memberId,
       memberEpoch: next.epoch,
       heartbeatIntervalMs: settings.heartbeatIntervalMs(groupId),
-      assignment: isNews ? next.assigned : null,
+      assignment: sendsAssignment ? next.assigned : null,
     }
   }
 
@@ -262,7 +263,7 @@ export class ConsumerMembership {
     const { table, settings, image } = this.options
     const known = table.find(groupId)
     if (known?.type === 'consumer') return { group: known }
-    if (!isJoining || !table.others.givesWay(groupId, image())) {
+    if (!isJoining || !table.unsupportedGroups.isReplaceable(groupId, image())) {
       const reason =
         known === undefined
           ? `Consumer group ${groupId} not found.`
@@ -270,7 +271,7 @@ export class ConsumerMembership {
       throw new GroupRefusal('GROUP_ID_NOT_FOUND', reason)
     }
     if (known === undefined) return { group: new ConsumerGroup(groupId) }
-    records.push(...table.others.tombstonesOf(groupId), groupTombstone(groupId))
+    records.push(...table.unsupportedGroups.tombstonesOf(groupId), groupTombstone(groupId))
     if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
     const refuse = (reason: string): GroupRefusal => upgradeRefusal(groupId, reason)
     if (!settings.allows('upgrade')) throw refuse('online upgrade is disabled')
@@ -282,7 +283,7 @@ export class ConsumerMembership {
     }
     if (isTooLargeToUpgrade(known)) throw refuse('its members do not fit into one batch of records')
     const group = new ConsumerGroup(groupId)
-    for (const record of yield* upgraded(known, image())) {
+    for (const record of yield* upgradeRecordsOf(known, image())) {
       records.push(record)
       yield* prepareNames(record)
       group.replay(record)
@@ -338,14 +339,14 @@ export class ConsumerMembership {
   checkSize(group: ConsumerGroup, memberId: string): void {
     const { settings, table } = this.options
     if (memberId !== '' && group.members.has(memberId)) return
-    const most = settings.maxSize()
+    const maxSize = settings.maxSize()
     if (
-      group.members.size >= most ||
+      group.members.size >= maxSize ||
       !table.usage.makeRoomForMember(group.groupId, table.find(group.groupId))
     ) {
       throw new GroupRefusal(
         'GROUP_MAX_SIZE_REACHED',
-        `The consumer group has reached its maximum capacity of ${most} members.`,
+        `The consumer group has reached its maximum capacity of ${maxSize} members.`,
       )
     }
   }
@@ -367,7 +368,7 @@ export class ConsumerMembership {
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
     // If topics have changed since the records were computed, the next heartbeat notices it.
-    group.comparedRevision = planned.image.topicsRevision
+    group.checkedTopicsRevision = planned.image.topicsRevision
     return group
   }
 
@@ -389,16 +390,20 @@ export class ConsumerMembership {
         ? group.members.get(memberId)
         : staticMemberOf(group, instanceId, memberId)
     if (member === undefined) throw unknownMember(group, memberId)
-    if (memberEpoch === LEAVING) {
+    if (memberEpoch === LEAVE_EPOCH) {
       this.fence(group, [member])
     } else if (
-      member.epoch !== LEAVING_STATIC ||
-      partitionCountOf(member.assigned) <= FEW_PARTITIONS
+      member.epoch !== STATIC_LEAVE_EPOCH ||
+      countAssignedPartitions(member.assigned) <= FEW_PARTITIONS
     ) {
       // A repeated leave rewrites the record only if it is small. Kafka writes it again however
       // large it is.
-      const away = { ...member, epoch: LEAVING_STATIC, revoking: new Map<string, number[]>() }
-      this.options.table.write(groupId, [progressRecord(groupId, away)])
+      const leftMember = {
+        ...member,
+        epoch: STATIC_LEAVE_EPOCH,
+        revoking: new Map<string, number[]>(),
+      }
+      this.options.table.write(groupId, [currentAssignmentRecord(groupId, leftMember)])
     }
     return answer
   }
@@ -424,7 +429,7 @@ export class ConsumerMembership {
     // the hash in steps, and may raise the epoch once more.
     const isHashed = Math.min(group.topicCount, image.topics.size) <= HASHED_AT_ONCE
     const hash = isHashed ? metadataHashOf(membership, image) : group.metadataHash
-    if (!isHashed) group.comparedRevision = undefined
+    if (!isHashed) group.checkedTopicsRevision = undefined
     this.options.table.write(groupId, [
       ...members.flatMap(({ memberId }) => memberTombstones(groupId, memberId)),
       ...unused.map((pattern) => patternTombstone(groupId, pattern ?? '')),
@@ -468,7 +473,7 @@ export class ConsumerMembership {
     const { table, clock, image } = this.options
     const { groupId } = group
     const { joining } = change
-    const classic = downgraded(group, change, { image: image(), clock })
+    const classic = toClassicGroup(group, change, { image: image(), clock })
     const replaced = group.staticMember(joining?.instanceId ?? null)?.memberId
     const memberIds = group.members
       .keys()
@@ -540,26 +545,26 @@ export class ConsumerMembership {
    * moment are removed together, because each change goes through the whole group.
    */
   expire(groupId: string, memberId: string): void {
-    const late = this.#late.get(groupId)
-    if (late !== undefined) {
-      late.add(memberId)
+    const expired = this.#expired.get(groupId)
+    if (expired !== undefined) {
+      expired.add(memberId)
       return
     }
-    this.#late.set(groupId, new Set([memberId]))
-    this.options.clock.after(0, () => this.#fenceLate(groupId))
+    this.#expired.set(groupId, new Set([memberId]))
+    this.options.clock.after(0, () => this.#fenceExpired(groupId))
   }
 
-  #fenceLate(groupId: string): void {
-    const late = [...(this.#late.get(groupId) ?? [])]
-    this.#late.delete(groupId)
+  #fenceExpired(groupId: string): void {
+    const expired = [...(this.#expired.get(groupId) ?? [])]
+    this.#expired.delete(groupId)
     const { table } = this.options
     // If the group's partition is being reloaded, nothing is to be done, because all members then
     // get new timers.
     const group = table.refusal(groupId) === undefined ? table.find(groupId) : undefined
     if (group?.type !== 'consumer') return
-    const all = late.flatMap((memberId) => group.members.get(memberId) ?? [])
+    const all = expired.flatMap((memberId) => group.members.get(memberId) ?? [])
     const leaving = all.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
-    const members = all.splice(0, leavingAtOnce(group, leaving, table.log))
+    const members = all.splice(0, leaveChunkSize(group, leaving, table.log))
     for (const { memberId } of all) this.expire(groupId, memberId)
     try {
       this.fence(group, members)
@@ -576,7 +581,7 @@ export class ConsumerMembership {
    * Starts the rebalance timeout of a member that has just been told to revoke partitions, and
    * stops it once the member has none to revoke.
    */
-  #limitRevocation(
+  #updateRevocationTimer(
     group: ConsumerGroup,
     before: ConsumerMember | undefined,
     member: ConsumerMember,
@@ -599,7 +604,7 @@ export class ConsumerMembership {
   resume(group: ConsumerGroup): void {
     for (const member of group.members.values()) {
       this.restartSession(group, member)
-      this.#limitRevocation(group, undefined, member)
+      this.#updateRevocationTimer(group, undefined, member)
     }
   }
 }

@@ -1,11 +1,11 @@
 import { GroupRefusal } from './refusal.ts'
 
 /** A task in the queue. */
-interface Waiting {
+interface Task {
   /** The total length of the task's regular expressions. */
   readonly chars: number
   /** Whether the task counts against the queue's capacity, and so may be refused. */
-  readonly needsPlace: boolean
+  readonly isCounted: boolean
   readonly run: () => Promise<void>
   readonly refuse: (refusal: GroupRefusal) => void
 }
@@ -16,15 +16,15 @@ interface Waiting {
  * shortest task, and refuses the longest if it is over its capacity.
  */
 export class PatternQueue {
-  readonly #places: number
+  readonly #capacity: number
   /** The tasks that have not started, in the order of arrival. */
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<Task>()
   /** The tasks that count against the capacity, including the running one. */
-  readonly #placed = new Set<Waiting>()
+  readonly #counted = new Set<Task>()
   #isRunning = false
 
-  constructor(places: number) {
-    this.#places = places
+  constructor(capacity: number) {
+    this.#capacity = capacity
   }
 
   /**
@@ -33,25 +33,25 @@ export class PatternQueue {
    * whether on arrival or later
    */
   run<Result>(
-    size: Pick<Waiting, 'chars' | 'needsPlace'>,
+    size: Pick<Task, 'chars' | 'isCounted'>,
     work: () => Promise<Result>,
   ): Promise<Result> {
     return new Promise((resolve, refuse) => {
       const run = (): Promise<void> => Promise.resolve().then(work).then(resolve, refuse)
       const own = { ...size, run, refuse }
       this.#waiting.add(own)
-      if (own.needsPlace && this.#placed.add(own).size > this.#places) this.#refuseLongest(own)
+      if (own.isCounted && this.#counted.add(own).size > this.#capacity) this.#refuseLongest(own)
       if (!this.#isRunning) void this.#runAll()
     })
   }
 
-  #refuseLongest(newest: Waiting): void {
+  #refuseLongest(newest: Task): void {
     let longest = newest
-    for (const each of this.#placed) {
+    for (const each of this.#counted) {
       if (each.chars > longest.chars && this.#waiting.has(each)) longest = each
     }
     this.#waiting.delete(longest)
-    this.#placed.delete(longest)
+    this.#counted.delete(longest)
     const reason = 'Too many regular expressions are being checked.'
     longest.refuse(new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', reason))
   }
@@ -64,7 +64,7 @@ export class PatternQueue {
       for (const each of isByAge ? [] : this.#waiting) if (each.chars < next.chars) next = each
       this.#waiting.delete(next)
       await next.run()
-      this.#placed.delete(next)
+      this.#counted.delete(next)
     }
     this.#isRunning = false
   }

@@ -17,7 +17,7 @@ import { LANES } from '../../scheduling/lanes.ts'
  *
  * Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS
  */
-const LEAST_INTERVAL_MS = 10_000
+const MIN_INTERVAL_MS = 10_000
 /**
  * The time after which a group's expressions are resolved again even if no topic was created.
  *
@@ -33,7 +33,7 @@ const MAX_MATCHED = { topics: 20_000, chars: 1_000_000 }
  * The same limits for a single expression, whose topics form one record. The topic's batch size may
  * lower them.
  */
-const MAX_ALONE = { topics: 25_000, chars: 2_000_000 }
+const MAX_MATCHED_PER_PATTERN = { topics: 25_000, chars: 2_000_000 }
 /**
  * The limit for the total length of a group's expressions. They are copied to a worker thread
  * without a pause, and no batch of a group has room for more.
@@ -139,7 +139,7 @@ export class PatternResolver {
     if (count === 0 || this.#resolving.has(group.groupId)) return false
     const [last] = group.patterns.values()
     const now = BigInt(this.#clock.now())
-    if (last !== undefined && now <= last.timestamp + BigInt(LEAST_INTERVAL_MS)) return false
+    if (last !== undefined && now <= last.timestamp + BigInt(MIN_INTERVAL_MS)) return false
     return (
       isNew ||
       last === undefined ||
@@ -180,12 +180,15 @@ export class PatternResolver {
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
     const { log } = this.#table
-    const chars = Math.min(MAX_ALONE.chars, log.maxBatchBytes(log.partitionFor(groupId)))
+    const chars = Math.min(
+      MAX_MATCHED_PER_PATTERN.chars,
+      log.maxBatchBytes(log.partitionFor(groupId)),
+    )
     this.#resolving.add(groupId)
     this.#matcher
       .match(patterns, this.#topicNames(), {
         ...MAX_MATCHED,
-        alone: { ...MAX_ALONE, chars },
+        perPattern: { ...MAX_MATCHED_PER_PATTERN, chars },
       })
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
@@ -277,7 +280,7 @@ export class PatternResolver {
     // again.
     if (!this.#hasRoom(group, resolved)) return
     this.#table.write(groupId, records, batch)
-    group.comparedRevision = undefined
+    group.checkedTopicsRevision = undefined
   }
 }
 

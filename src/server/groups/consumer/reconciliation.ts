@@ -10,12 +10,12 @@ const PARTITIONS_PER_STEP = 10_000
 const TOPIC_WORK = 50
 
 /** The target assignment of a member, and the facts that decide how close it can get at present. */
-export interface Goal {
+export interface ReconciliationGoal {
   readonly target: Assignment
   /** The epoch that the target belongs to. */
   readonly epoch: number
   /** Whether any member owns the partition or is still revoking it. */
-  readonly isHeld: (topicId: string, partition: number) => boolean
+  readonly isOwned: (topicId: string, partition: number) => boolean
   /** The partitions that the member reports as its own, or null if its heartbeat omits them. */
   readonly owned:
     | readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
@@ -30,16 +30,19 @@ export interface Goal {
  * Kafka: modern/consumer/CurrentAssignmentBuilder.java
  * @returns the member's next state, which is the same object if nothing changes
  */
-export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMember> {
+export function* reconcile(
+  member: ConsumerMember,
+  goal: ReconciliationGoal,
+): Steps<ConsumerMember> {
   if (isReconciled(member, goal.epoch)) return member
   switch (member.state) {
     case MEMBER_STATES.stable:
     case MEMBER_STATES.unreleased:
-      return yield* step(member, member.epoch, goal)
+      return yield* computeNextAssignment(member, member.epoch, goal)
     case MEMBER_STATES.unrevoked:
       return ownsAnyOf(member.revoking, goal.owned)
         ? member
-        : yield* step(member, member.epoch + 1, goal)
+        : yield* computeNextAssignment(member, member.epoch + 1, goal)
     default:
       if (goal.owned === null || goal.owned.length > 0) {
         throw new GroupRefusal(
@@ -47,7 +50,7 @@ export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMe
           'The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.',
         )
       }
-      return yield* step(member, goal.epoch, goal)
+      return yield* computeNextAssignment(member, goal.epoch, goal)
   }
 }
 
@@ -55,7 +58,11 @@ export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMe
  * Computes the member's next assignment. `epoch` is its epoch if it must revoke partitions first,
  * and otherwise it moves to the target's epoch.
  */
-function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<ConsumerMember> {
+function* computeNextAssignment(
+  member: ConsumerMember,
+  epoch: number,
+  goal: ReconciliationGoal,
+): Steps<ConsumerMember> {
   yield
   const kept: [string, number[]][] = []
   const surplus: [string, number[]][] = []
@@ -95,7 +102,7 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
     const keep = next.get(topicId) ?? []
     const known = new Set(keep)
     const wanted = partitions.filter((partition) => !known.has(partition))
-    const free = wanted.filter((partition) => !goal.isHeld(topicId, partition))
+    const free = wanted.filter((partition) => !goal.isOwned(topicId, partition))
     if (free.length < wanted.length) isWaiting = true
     if (free.length > 0) next.set(topicId, [...keep, ...free])
     if (isPauseDue(partitions.length)) yield
@@ -116,7 +123,7 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
  * Whether the member owns a partition of `assignment`. A member that does not report its partitions
  * is assumed to.
  */
-function ownsAnyOf(assignment: Assignment, owned: Goal['owned']): boolean {
+function ownsAnyOf(assignment: Assignment, owned: ReconciliationGoal['owned']): boolean {
   if (owned === null) return true
   const has = lookupIn(assignment)
   return owned.some(({ topicId, partitions }) => partitions.some((each) => has(topicId, each)))

@@ -29,7 +29,7 @@ interface TopicPartitions {
 const assignments = new WeakMap<readonly TopicPartitions[], Assignment>()
 
 /** Caches `ordered` as the result of {@link assignmentIn} for `topics`, and returns `topics`. */
-function remembered<Topics extends readonly TopicPartitions[]>(
+function withCachedAssignment<Topics extends readonly TopicPartitions[]>(
   topics: Topics,
   ordered: Assignment,
 ): Topics {
@@ -109,7 +109,7 @@ export function targetRecord(groupId: string, memberId: string, target: Assignme
   return {
     type: 'ConsumerGroupTargetAssignmentMember',
     key: { groupId, memberId },
-    value: { topicPartitions: remembered(topicPartitionsOf(ordered), ordered) },
+    value: { topicPartitions: withCachedAssignment(topicPartitionsOf(ordered), ordered) },
   }
 }
 
@@ -123,7 +123,7 @@ export function targetEpochRecord(groupId: string, assignmentEpoch: number): Gro
 }
 
 /** Builds the record of a member's epoch, state and current assignment. */
-export function progressRecord(groupId: string, member: ConsumerMember): GroupRecord {
+export function currentAssignmentRecord(groupId: string, member: ConsumerMember): GroupRecord {
   const { memberId, epoch, previousEpoch, state, assigned, revoking } = member
   // Only newer versions of Kafka write the epochs of partitions, in a field that older ones ignore.
   const partitionsOf = (
@@ -141,7 +141,7 @@ export function progressRecord(groupId: string, member: ConsumerMember): GroupRe
       memberEpoch: epoch,
       previousMemberEpoch: previousEpoch,
       state,
-      assignedPartitions: remembered(partitionsOf(assigned), inJavaOrder(assigned)),
+      assignedPartitions: withCachedAssignment(partitionsOf(assigned), inJavaOrder(assigned)),
       partitionsPendingRevocation: partitionsOf(revoking),
     },
   }

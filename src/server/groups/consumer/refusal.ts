@@ -31,7 +31,7 @@ export function refuseChangingGroup(): never {
 }
 
 /** Returns the result of `run`, or that of `refused` if `run` throws a {@link GroupRefusal}. */
-export function unlessRefused<Answer>(
+export function catchGroupRefusal<Answer>(
   run: () => Answer,
   refused: (error: ErrorName) => Answer,
 ): Answer {

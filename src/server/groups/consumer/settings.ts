@@ -24,7 +24,7 @@ export function consumerGroupSettings(
   // The last parsed value is cached. Whitespace can make a value long, and it is read for every
   // member of a loaded group without a pause.
   let last = { value: '', number: 0 }
-  const own = (groupId: string, name: string): number | undefined => {
+  const groupNumber = (groupId: string, name: string): number | undefined => {
     const value = image().groupConfigs.get(groupId)?.get(name)
     if (value === undefined) return undefined
     last = { value, number: value === last.value ? last.number : Number(value) }
@@ -35,10 +35,10 @@ export function consumerGroupSettings(
     maxSize: () => config.number('group.consumer.max.size'),
     maxClassicSize: () => config.number('group.max.size'),
     sessionTimeoutMs: (groupId) =>
-      own(groupId, 'consumer.session.timeout.ms') ??
+      groupNumber(groupId, 'consumer.session.timeout.ms') ??
       config.number('group.consumer.session.timeout.ms'),
     heartbeatIntervalMs: (groupId) =>
-      own(groupId, 'consumer.heartbeat.interval.ms') ??
+      groupNumber(groupId, 'consumer.heartbeat.interval.ms') ??
       config.number('group.consumer.heartbeat.interval.ms'),
     allows: (conversion) => {
       const policy = config.get('group.consumer.migration.policy').toLowerCase()

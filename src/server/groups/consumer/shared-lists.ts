@@ -15,11 +15,11 @@ export class SharedLists {
    * The shared lists and the number of members that use each, by hash. A second list with the same
    * hash is not shared. The map is undefined while it would be empty.
    */
-  #held: Map<number, { readonly names: Names; holders: number }> | undefined
+  #entries: Map<number, { readonly names: Names; memberCount: number }> | undefined
 
   /** Returns the shared list that equals `names`, or undefined if no member has one. */
   find(names: Names): Names | undefined {
-    const known = this.#held?.get(hashOf(names))?.names
+    const known = this.#entries?.get(hashOf(names))?.names
     const isSame = known?.length === names.length && known.every((name, i) => name === names[i])
     return isSame ? known : undefined
   }
@@ -30,7 +30,7 @@ export class SharedLists {
    */
   growsWith(before: Names, after: Names): boolean {
     if (before === after || after.length === 0) return false
-    return (this.#held?.get(hashOf(before))?.holders ?? 0) > 1 && !isSameSet(before, after)
+    return (this.#entries?.get(hashOf(before))?.memberCount ?? 0) > 1 && !isSameSet(before, after)
   }
 
   /**
@@ -40,12 +40,12 @@ export class SharedLists {
   count(names: Names, by: 1 | -1): void {
     if (names.length === 0) return
     const hash = hashOf(names)
-    const entry = this.#held?.get(hash) ?? { names, holders: 0 }
+    const entry = this.#entries?.get(hash) ?? { names, memberCount: 0 }
     if (entry.names !== names) return
-    entry.holders += by
-    if (entry.holders > 0) (this.#held ??= new Map()).set(hash, entry)
-    else this.#held?.delete(hash)
-    if (this.#held?.size === 0) this.#held = undefined
+    entry.memberCount += by
+    if (entry.memberCount > 0) (this.#entries ??= new Map()).set(hash, entry)
+    else this.#entries?.delete(hash)
+    if (this.#entries?.size === 0) this.#entries = undefined
   }
 }
 

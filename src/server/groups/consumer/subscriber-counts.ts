@@ -1,6 +1,6 @@
 import { secretHash } from '../../../base/collections/safe-key.ts'
 
-const PARTS = 64
+const SHARD_COUNT = 64
 /**
  * The length up to which the string of a name is not shared among members. A copy of such a name
  * costs little more than the object needed to share it, and a million objects keep the garbage
@@ -20,7 +20,7 @@ type Count = number | { readonly name: string; readonly count: number }
  * therefore spread over many maps by their hashes.
  */
 export class SubscriberCounts {
-  readonly #parts: (Map<string, Count> | undefined)[] = []
+  readonly #shards: (Map<string, Count> | undefined)[] = []
   #size = 0
 
   /** The number of distinct topic names. */
@@ -30,7 +30,7 @@ export class SubscriberCounts {
 
   /** Returns the number of a topic's subscribers, which is 0 for an unknown name. */
   get(name: string): number {
-    return numberOf(this.#parts[partOf(name)]?.get(name))
+    return numberOf(this.#shards[shardOf(name)]?.get(name))
   }
 
   /**
@@ -42,21 +42,21 @@ export class SubscriberCounts {
   add(names: readonly string[], by: 1 | -1): void {
     const shared = names as string[]
     names.forEach((given, i) => {
-      const place = partOf(given)
-      const part = (this.#parts[place] ??= new Map<string, Count>())
-      const known = part.get(given)
+      const shardIndex = shardOf(given)
+      const shard = (this.#shards[shardIndex] ??= new Map<string, Count>())
+      const known = shard.get(given)
       const name = typeof known === 'object' ? (shared[i] = known.name) : given
       const before = numberOf(known)
       const count = before + by
-      if (count > 0) part.set(name, name.length > SHORT_NAME_LENGTH ? { name, count } : count)
-      else part.delete(name)
-      if (part.size === 0) this.#parts[place] = undefined
+      if (count > 0) shard.set(name, name.length > SHORT_NAME_LENGTH ? { name, count } : count)
+      else shard.delete(name)
+      if (shard.size === 0) this.#shards[shardIndex] = undefined
       this.#size += Number(count > 0) - Number(before > 0)
     })
   }
 
   *keys(): Generator<string, void, void> {
-    for (const part of this.#parts) if (part !== undefined) yield* part.keys()
+    for (const shard of this.#shards) if (shard !== undefined) yield* shard.keys()
   }
 }
 
@@ -69,6 +69,6 @@ function numberOf(count: Count = 0): number {
  * many names in the last map as in the first, because maps of equal size would all grow at the same
  * moment.
  */
-function partOf(name: string): number {
-  return Math.floor(PARTS * Math.log2(1 + (secretHash(name) >>> 0) / 2 ** 32))
+function shardOf(name: string): number {
+  return Math.floor(SHARD_COUNT * Math.log2(1 + (secretHash(name) >>> 0) / 2 ** 32))
 }

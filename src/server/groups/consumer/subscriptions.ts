@@ -9,7 +9,7 @@ import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'
 
 /** A view of a group's members and subscriptions as they will be after a change. */
-export interface Membership {
+export interface MembershipView {
   readonly members: readonly ConsumerMember[]
   /** How many members subscribe to a topic by its name. */
   readonly subscribersOf: (topicName: string) => number
@@ -29,7 +29,7 @@ export interface Membership {
 export function membershipWith(
   group: ConsumerGroup,
   change: { readonly gone?: ReadonlySet<string>; readonly updated?: ConsumerMember },
-): Membership {
+): MembershipView {
   const { gone, updated } = change
   const isLeaving = ({ memberId }: ConsumerMember): boolean =>
     memberId === updated?.memberId || gone?.has(memberId) === true
@@ -62,7 +62,7 @@ export function membershipWith(
  * expression.
  */
 export function* subscribedTopics(
-  membership: Membership,
+  membership: MembershipView,
   { topics }: MetadataImage,
 ): Steps<ReadonlySet<TopicImage>> {
   const { members, subscribersOf, topicNames, topicsOf } = membership
@@ -88,11 +88,14 @@ export function* subscribedTopics(
  *
  * Kafka: modern/ModernGroup.java, computeMetadataHash
  */
-export function metadataHashOf(membership: Membership, image: MetadataImage): bigint {
+export function metadataHashOf(membership: MembershipView, image: MetadataImage): bigint {
   return runToCompletion(metadataHashInSteps(membership, image))
 }
 
-export function* metadataHashInSteps(membership: Membership, image: MetadataImage): Steps<bigint> {
+export function* metadataHashInSteps(
+  membership: MembershipView,
+  image: MetadataImage,
+): Steps<bigint> {
   const hashes = new Map<string, bigint>()
   yield* eachInSteps(yield* subscribedTopics(membership, image), (topic) =>
     hashes.set(topic.name, topicHash(topic)),
@@ -106,7 +109,7 @@ export function* metadataHashInSteps(membership: Membership, image: MetadataImag
  *
  * Kafka: modern/consumer/ConsumerGroup.java, subscriptionType
  */
-export function isHomogeneous({ members, subscribersOf }: Membership): boolean {
+export function isHomogeneous({ members, subscribersOf }: MembershipView): boolean {
   const patterns = new Set(members.map(patternOf))
   if (patterns.size > 1) return false
   if (!patterns.has(undefined)) return members.every(({ topicNames }) => topicNames.length === 0)

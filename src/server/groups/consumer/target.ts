@@ -16,7 +16,7 @@ import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
-import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
+import { isHomogeneous, subscribedTopics, type MembershipView } from './subscriptions.ts'
 
 const NAMES_PER_STEP = 1000
 /**
@@ -66,7 +66,7 @@ export interface NewTargets {
  */
 export function* computeTargets(
   group: ConsumerGroup,
-  membership: Membership,
+  membership: MembershipView,
   options: {
     readonly updated: ConsumerMember
     readonly replaced: string | undefined

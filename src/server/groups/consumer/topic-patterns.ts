@@ -3,8 +3,8 @@ import { clearTimeout, setTimeout } from '../../../base/platform/timers.ts'
 import { workerEntry } from '../../../base/platform/worker-entry.ts'
 import { runSteps } from '../../../base/concurrency/run-steps.ts'
 import { PatternQueue } from './pattern-queue.ts'
-import { isTooLarge } from '../../../base/text/pattern-size.ts'
-import type { MostMatched, Question, ThreadAnswer } from './pattern-worker.ts'
+import { isPatternTooLarge } from '../../../base/text/pattern-size.ts'
+import type { MatchLimits, MatchRequest, WorkerResult } from './pattern-worker.ts'
 import { GroupRefusal } from './refusal.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
@@ -39,7 +39,7 @@ const QUICK_MS_PER_TOPIC = 0.005
  * The maximum length of a new expression. Expressions are keys of maps, and longer keys are slow:
  * see server/long-names.ts.
  */
-const MAX_LENGTH = 16_000
+const MAX_PATTERN_LENGTH = 16_000
 /**
  * The capacity of the queues of the two fast threads. Further requests are refused, because each
  * may use its whole time limit.
@@ -76,7 +76,7 @@ export class TopicPatterns {
 
   /** Resolves to the reason why the expression is invalid, or to undefined if it is valid. */
   async check(pattern: string): Promise<string | undefined> {
-    if (pattern.length > MAX_LENGTH) return 'it is too long'
+    if (pattern.length > MAX_PATTERN_LENGTH) return 'it is too long'
     const [answer] = await this.match([pattern], [])
     return answer !== undefined && 'fault' in answer ? answer.fault : undefined
   }
@@ -89,19 +89,23 @@ export class TopicPatterns {
   async match(
     patterns: readonly string[],
     topics: readonly string[],
-    most: MostMatched = { topics: Infinity, chars: Infinity },
+    matchLimits: MatchLimits = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
     const sized = runSteps(LANES.background, withoutTooLarge(patterns))
-    const question = { patterns: sized instanceof Promise ? await sized : sized, topics, most }
+    const request = {
+      patterns: sized instanceof Promise ? await sized : sized,
+      topics,
+      matchLimits,
+    }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
     // The validation of a plain expression does not count against the queue's capacity, because a
     // connection waits for only one at a time.
-    const needsPlace = !isPlain || topics.length > 0
+    const isCounted = !isPlain || topics.length > 0
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS + topics.length * QUICK_MS_PER_TOPIC }
-    const answer = await thread.ask(question, limits, needsPlace)
+    const answer = await thread.ask(request, limits, isCounted)
     if (typeof answer !== 'string') return answer
-    const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
+    const late = await this.#slow.ask(request, { limitMs: this.#limitMs })
     return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
   }
 
@@ -119,16 +123,16 @@ export class TopicPatterns {
  */
 function* withoutTooLarge(
   patterns: readonly string[],
-): Generator<void, Question['patterns'], void> {
+): Generator<void, MatchRequest['patterns'], void> {
   const sized: (string | null)[] = []
   for (const pattern of patterns) {
     if (sized.length > 0) yield
-    sized.push(isTooLarge(pattern) ? null : pattern)
+    sized.push(isPatternTooLarge(pattern) ? null : pattern)
   }
   return sized
 }
 
-function withNames(answer: ThreadAnswer, topics: readonly string[]): PatternAnswer {
+function withNames(answer: WorkerResult, topics: readonly string[]): PatternAnswer {
   if (answer === null) return { fault: TOO_MANY_MATCHES }
   return typeof answer === 'string'
     ? { fault: answer }
@@ -139,7 +143,7 @@ function noThread(): GroupRefusal {
   return new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'No thread could be started.')
 }
 
-interface Limits {
+interface TimeLimits {
   /** The time limit for the request, including the time that the thread takes to start. */
   readonly limitMs: number
   /** A tighter time limit, which excludes the time that the thread takes to start. */
@@ -152,21 +156,28 @@ class PatternThread {
   #isReady = false
   readonly #queue: PatternQueue
 
-  constructor(places: number) {
-    this.#queue = new PatternQueue(places)
+  constructor(capacity: number) {
+    this.#queue = new PatternQueue(capacity)
   }
 
   /**
    * Resolves to a result for each expression, or to a string with the reason if the thread timed
    * out or exited.
    */
-  ask(question: Question, limits: Limits, needsPlace = true): Promise<PatternAnswer[] | string> {
-    const chars = question.patterns.reduce((sum, pattern) => sum + (pattern?.length ?? Infinity), 0)
-    return this.#queue.run({ chars, needsPlace }, () => this.#answer(question, limits))
+  ask(
+    request: MatchRequest,
+    limits: TimeLimits,
+    isCounted = true,
+  ): Promise<PatternAnswer[] | string> {
+    const chars = request.patterns.reduce((sum, pattern) => sum + (pattern?.length ?? Infinity), 0)
+    return this.#queue.run({ chars, isCounted }, () => this.#answer(request, limits))
   }
 
-  #answer(question: Question, { limitMs, workMs }: Limits): Promise<PatternAnswer[] | string> {
-    const { patterns, topics, most } = question
+  #answer(
+    request: MatchRequest,
+    { limitMs, workMs }: TimeLimits,
+  ): Promise<PatternAnswer[] | string> {
+    const { patterns, topics, matchLimits } = request
     const worker = (this.#worker ??= this.#start())
     return new Promise((resolve, reject) => {
       const timers: NodeJS.Timeout[] = []
@@ -194,12 +205,12 @@ class PatternThread {
         if (this.#worker !== worker) return
         const someTopics = topics.slice(from, from + TOPICS_AT_ONCE)
         isAsked = from + TOPICS_AT_ONCE >= topics.length
-        worker.postMessage(isAsked ? { someTopics, patterns, most } : { someTopics })
+        worker.postMessage(isAsked ? { someTopics, patterns, matchLimits } : { someTopics })
         if (isAsked) endAfter(limitMs)
         else LANES.background.defer(() => ask(from + TOPICS_AT_ONCE))
         begin()
       }
-      worker.on('message', (message: ThreadAnswer[] | 'ready') => {
+      worker.on('message', (message: WorkerResult[] | 'ready') => {
         this.#isReady = true
         if (message === 'ready') begin()
         else end(message.map((answer) => withNames(answer, topics)))

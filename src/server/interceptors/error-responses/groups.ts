@@ -35,7 +35,7 @@ const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: ''
 /**
  * The errors that a group coordinator reports for each partition instead of for the whole group.
  */
-const OF_TOPICS = [
+const PARTITION_LEVEL_ERRORS = [
   'TOPIC_AUTHORIZATION_FAILED',
   'UNKNOWN_TOPIC_ID',
   'UNKNOWN_TOPIC_OR_PARTITION',
@@ -94,7 +94,7 @@ export const GROUP_ERRORS = {
     OFFSET_FETCH_RESPONSE,
     async (request, { errorCode, is, version, served }) => {
       // Before version 2 only a partition can have an error.
-      if (version >= 2 && !is(...OF_TOPICS, 'UNSTABLE_OFFSET_COMMIT')) {
+      if (version >= 2 && !is(...PARTITION_LEVEL_ERRORS, 'UNSTABLE_OFFSET_COMMIT')) {
         const groups = request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode }))
         return { topics: [], groups, ...(version < 8 && { errorCode }) }
       }
@@ -122,7 +122,7 @@ export const GROUP_ERRORS = {
     OFFSET_DELETE_REQUEST,
     OFFSET_DELETE_RESPONSE,
     ({ topics }, { errorCode, is }) =>
-      is(...OF_TOPICS, 'GROUP_SUBSCRIBED_TO_TOPIC')
+      is(...PARTITION_LEVEL_ERRORS, 'GROUP_SUBSCRIBED_TO_TOPIC')
         ? { errorCode: 0, topics: onPartitions(topics, { errorCode }) }
         : { errorCode, topics: [] },
   ),

@@ -20,7 +20,7 @@ import { OFFSET_FOR_LEADER_EPOCH_RESPONSE } from '../../../protocol/messages/off
 import { PRODUCE_REQUEST } from '../../../protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../../protocol/messages/produce-response.ts'
 import { failedFetch } from '../../handlers/fetch.ts'
-import { partsOf } from '../../handlers/produce-part.ts'
+import { producePartsOf } from '../../handlers/produce-part.ts'
 import { produceReply } from '../../handlers/produce-response.ts'
 import { rejected } from '../../replicas/replica-appender.ts'
 import { failing, onPartitions } from './failure.ts'
@@ -28,7 +28,7 @@ import { failing, onPartitions } from './failure.ts'
 /** The error responses of the APIs that read and write the logs of partitions. */
 export const PARTITION_ERRORS = {
   Produce: failing(PRODUCE_REQUEST, PRODUCE_RESPONSE, (request, { error, context, services }) => {
-    const parts = partsOf(request).map((part) => ({
+    const parts = producePartsOf(request).map((part) => ({
       ...part,
       name: services.metadata.image.topicsById.get(part.topic.topicId)?.name ?? part.topic.name,
       result: rejected(error),

@@ -2,8 +2,14 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { nextTick, performance } from '../../../base/platform/timers.ts'
-import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
-import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
+import {
+  acceptsHello,
+  type HelloBudget,
+  helloStatusOf,
+  HelloSizes,
+  MAX_HELLO_BYTES,
+} from './hellos.ts'
+import { type TlsPiece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
 import { type Lane, SCHEDULER } from '../../../base/concurrency/scheduler.ts'
 import { LANES } from '../../scheduling/lanes.ts'
@@ -32,7 +38,7 @@ const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
  * The minimum size that a piece of a handshake counts for. This bounds the number of pieces,
  * because no new handshake begins while pieces wait.
  */
-const LEAST_COUNTED_BYTES = 512
+const MIN_COUNTED_BYTES = 512
 /**
  * The approximate duration of the socket's next read, which is charged to the scheduler's time
  * slice.
@@ -69,12 +75,12 @@ export class EncryptedStream extends Duplex {
   readonly #socket: Socket
   readonly #options: Options
   /** The TLS socket above this stream; undefined during the handshake. */
-  #reader: TLSSocket | undefined
+  #tlsSocket: TLSSocket | undefined
   /** The bytes that were read and not yet passed to TLS. */
   #rest: Buffer = NOTHING
   readonly #cutter = new PieceCutter()
   /** The piece at the start of `#rest`, while it waits for its turn. */
-  #piece: Piece | undefined
+  #piece: TlsPiece | undefined
   /**
    * - `greeting`: the ClientHello is still arriving.
    * - `queued`: the ClientHello is complete, and waits for {@link begin}.
@@ -122,27 +128,27 @@ export class EncryptedStream extends Duplex {
    * Links a TLS socket to the `EncryptedStream` below it once the handshake is done, and gives it
    * the client's address.
    */
-  static secured(reader: TLSSocket): TLSSocket {
-    const stream = streamBelow(reader)
-    if (stream === undefined) return reader.destroy()
-    stream.#reader = reader
+  static secured(tlsSocket: TLSSocket): TLSSocket {
+    const stream = streamBelow(tlsSocket)
+    if (stream === undefined) return tlsSocket.destroy()
+    stream.#tlsSocket = tlsSocket
     stream.#hellos = undefined
     stream.emit('secured')
     for (const name of ['remoteAddress', 'remotePort', 'localAddress'] as const) {
-      Object.defineProperty(reader, name, { value: stream.#socket[name] })
+      Object.defineProperty(tlsSocket, name, { value: stream.#socket[name] })
     }
-    avoidAssertions(reader, stream)
+    avoidAssertions(tlsSocket, stream)
     // Wait a tick, because the TLS socket first delivers its buffered data, which may pause it
     // again.
-    return reader.on('resume', () => nextTick(() => stream.#passOn()))
+    return tlsSocket.on('resume', () => nextTick(() => stream.#passOn()))
   }
 
   /**
    * Returns the TCP socket below a TLS socket that runs on an `EncryptedStream`, or undefined once
    * the TLS socket is closed.
    */
-  static socketBelow(reader: TLSSocket): Socket | undefined {
-    const stream = streamBelow(reader)
+  static socketBelow(tlsSocket: TLSSocket): Socket | undefined {
+    const stream = streamBelow(tlsSocket)
     return stream && stream.#socket
   }
 
@@ -154,7 +160,7 @@ export class EncryptedStream extends Duplex {
 
   #received(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
-    if (this.#reader !== undefined) {
+    if (this.#tlsSocket !== undefined) {
       const now = performance.now()
       const short =
         now - this.#readAtMs > QUIET_MS ? LANES.wakingDecryptions : LANES.shortDecryptions
@@ -183,7 +189,7 @@ export class EncryptedStream extends Duplex {
 
   #lookForHello(): void {
     if (this.#stage !== 'greeting') return
-    const hello = helloIn(this.#rest)
+    const hello = helloStatusOf(this.#rest)
     if (hello === 'refused') this.#refuse('unexpected records')
     if (hello !== 'complete') return
     this.#stage = 'queued'
@@ -195,7 +201,7 @@ export class EncryptedStream extends Duplex {
    * client if it exceeds one.
    */
   #count(piece: Buffer): string | undefined {
-    this.#handshakeBytes += Math.max(piece.length, LEAST_COUNTED_BYTES)
+    this.#handshakeBytes += Math.max(piece.length, MIN_COUNTED_BYTES)
     if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return 'handshake too long'
     if (this.#hellos === undefined) return undefined
     if (!this.#hellos.allow(piece)) return 'hello too long'
@@ -220,7 +226,7 @@ export class EncryptedStream extends Duplex {
   #passOn({ isDue } = { isDue: false }): void {
     if (this.#stage !== 'begun') return
     // A paused reader would keep a buffer for each record, which may hold one byte.
-    while (this.#rest.length > 0 && !this.#isWaiting && this.#reader?.isPaused() !== true) {
+    while (this.#rest.length > 0 && !this.#isWaiting && this.#tlsSocket?.isPaused() !== true) {
       if (this.destroyed) return
       const { bytes } = (this.#piece ??= this.#cutter.next(this.#rest))
       const lane = this.#laneOf(this.#piece)
@@ -229,7 +235,7 @@ export class EncryptedStream extends Duplex {
         this.#piece = undefined
         this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(bytes) : NOTHING
         isDue = false
-        const refusal = this.#reader === undefined ? this.#count(piece) : undefined
+        const refusal = this.#tlsSocket === undefined ? this.#count(piece) : undefined
         if (refusal !== undefined) return this.#refuse(refusal)
         this.push(piece)
       } else {
@@ -241,15 +247,15 @@ export class EncryptedStream extends Duplex {
       }
     }
     if (this.#rest.length > 0) this.#socket.pause()
-    else if (this.#hasEnded && this.#reader === undefined) this.destroy()
+    else if (this.#hasEnded && this.#tlsSocket === undefined) this.destroy()
     else if (this.#hasEnded) this.push(null)
     else if (this.#socket.isPaused()) this.#socket.resume()
   }
 
-  #laneOf({ bytes, records, hasControl }: Piece): Lane {
+  #laneOf({ bytes, records, hasControl }: TlsPiece): Lane {
     if (records > FEW_RECORDS) return LANES.denseDecryptions
-    if (this.#reader !== undefined) return hasControl ? LANES.denseDecryptions : this.#lane
-    return records === 0 && bytes < LEAST_COUNTED_BYTES ? LANES.hellos : LANES.handshakes
+    if (this.#tlsSocket !== undefined) return hasControl ? LANES.denseDecryptions : this.#lane
+    return records === 0 && bytes < MIN_COUNTED_BYTES ? LANES.hellos : LANES.handshakes
   }
 
   override _read(): void {
@@ -276,8 +282,8 @@ export class EncryptedStream extends Duplex {
   }
 }
 
-function streamBelow(reader: TLSSocket): EncryptedStream | undefined {
-  const inner = reader as { _handle?: { _parentWrap: { stream: EncryptedStream } } | null }
+function streamBelow(tlsSocket: TLSSocket): EncryptedStream | undefined {
+  const inner = tlsSocket as { _handle?: { _parentWrap: { stream: EncryptedStream } } | null }
   return inner._handle?._parentWrap.stream
 }
 

@@ -56,14 +56,14 @@ export class Handshakes {
    */
   readonly #waiting = new Set<EncryptedStream>()
   readonly #begun = new Set<EncryptedStream>()
-  readonly #mostBegun: number
+  readonly #maxBegun: number
   readonly #beginNext = (): void => {
     const [stream] = this.#waiting
     if (stream === undefined) return
     this.#waiting.delete(stream)
     if (!stream.begin()) return
     const [oldest] = this.#begun.add(stream)
-    if (this.#begun.size > this.#mostBegun) oldest?.destroy()
+    if (this.#begun.size > this.#maxBegun) oldest?.destroy()
     this.#server.emit('connection', stream)
     // Use up the time slice, so that no other handshake starts in this turn. The rest of this one
     // follows when the client answers.
@@ -79,9 +79,9 @@ export class Handshakes {
     options: TlsOptions,
     accept: (socket: TLSSocket) => void,
     onFailure: OnFailure,
-    mostBegun = MAX_BEGUN,
+    maxBegun = MAX_BEGUN,
   ) {
-    this.#mostBegun = mostBegun
+    this.#maxBegun = maxBegun
     const server = createServer(
       {
         ...TLS_DEFAULTS,

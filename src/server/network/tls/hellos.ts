@@ -41,13 +41,13 @@ const OWN_BYTES = 4096 * COST.other
 /** The memory beyond {@link OWN_BYTES} that all connections of a listener may keep together. */
 const SHARED_BYTES = 64 * 1024 * 1024
 
-export type Hello = 'complete' | 'incomplete' | 'refused'
+export type HelloStatus = 'complete' | 'incomplete' | 'refused'
 
 /**
  * Tells whether `bytes` hold a complete ClientHello, which may span several records. Bytes that are
  * not TLS count as complete, so that OpenSSL reports what is wrong with them.
  */
-export function helloIn(bytes: Buffer): Hello {
+export function helloStatusOf(bytes: Buffer): HelloStatus {
   if (!RECORD_TYPES.includes(bytes[0])) return 'complete'
   const parts: Buffer[] = []
   let at = 0

@@ -22,7 +22,7 @@ const APPLICATION_DATA = 23
 const HIDDEN_ALERT_BYTES = 19
 
 /** A run of received bytes that is passed to TLS at one time. */
-export interface Piece {
+export interface TlsPiece {
   readonly bytes: number
   /** The number of TLS records whose headers end in the piece. */
   readonly records: number
@@ -48,7 +48,7 @@ export class PieceCutter {
    * Returns the next piece.
    * @param rest the bytes after the previous piece, which must not be empty
    */
-  next(rest: Buffer): Piece {
+  next(rest: Buffer): TlsPiece {
     const end = Math.min(rest.length, PIECE_BYTES)
     let [bytes, records, hasControl] = [0, 0, false]
     for (;;) {

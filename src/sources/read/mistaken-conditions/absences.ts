@@ -17,7 +17,7 @@ import {
   selectsAbsence,
   type Term,
 } from '../where/condition-terms.ts'
-import { filterOf, type LookAhead, type Search } from './look-ahead.ts'
+import { conditionFilterOf, type ProofSearches, type Search } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
 const PLAIN_NAME = /^[\p{L}\p{N}_]+$/u
@@ -40,17 +40,17 @@ const RECORD_COLUMN = /^(?:(?:key|headers)(?=$|[.[])|(?:topic|partition|offset|t
 export async function findOtherCase(
   { comparison }: Term,
   terms: readonly Term[],
-  { all, early }: LookAhead,
+  { all, early }: ProofSearches,
 ): Promise<Suspect | undefined> {
   const { path } = comparison
-  if (await early(filterOf([presence([path.names])]))) return undefined
-  const found = await early(filterOf([ALWAYS]), {
+  if (await early(conditionFilterOf([presence([path.names])]))) return undefined
+  const found = await early(conditionFilterOf([ALWAYS]), {
     accepts: ({ record }) => findSpelling(record.value, path.names) !== undefined,
   })
   const names = found && findSpelling(found.record.value, path.names)
   if (names === undefined || terms.some((it) => isDeepStrictEqual(it.comparison.path.names, names)))
     return undefined
-  if (await all(filterOf([presence([path.names])]))) return undefined
+  if (await all(conditionFilterOf([presence([path.names])]))) return undefined
   const meant = pathText(names)
   return {
     comparison,
@@ -71,7 +71,7 @@ export async function hasAnySpelling(terms: readonly Term[], search: Search): Pr
     .map((names) => names.findLast((name) => /\D/.test(name)) ?? '')
     .map((name) => `"${name.replaceAll(/\W+/g, '[^"]+')}"`)
   const valuePattern = new RegExp(patterns.join('|'), 'i')
-  const found = await search(filterOf([], false, { ...NO_FILTER, valuePattern }), {
+  const found = await search(conditionFilterOf([], false, { ...NO_FILTER, valuePattern }), {
     accepts: ({ record }) => paths.some((names) => findSpelling(record.value, names)),
   })
   return found !== undefined
@@ -122,12 +122,12 @@ function pathText(names: readonly string[]): string {
  */
 export async function findColumnName(
   { comparison }: Term,
-  { all, selected }: LookAhead,
+  { all, selected }: ProofSearches,
 ): Promise<Suspect | undefined> {
   const { path } = comparison
   if (!VALUE_COLUMN.test(path.text) && !RECORD_COLUMN.test(path.text)) return undefined
   const [first = '', ...inside] = path.names
-  if (await all(filterOf([presence([[first]])]))) return undefined
+  if (await all(conditionFilterOf([presence([[first]])]))) return undefined
   if (first !== 'value') {
     return {
       comparison,
@@ -136,7 +136,7 @@ export async function findColumnName(
         'flags such as --key, --header, --offset and --timestamp select by the rest of a record',
     }
   }
-  if (!(await selected(filterOf([presence([inside])])))) return undefined
+  if (!(await selected(conditionFilterOf([presence([inside])])))) return undefined
   const meant = inside.length === 0 ? '$' : path.text.replace(VALUE_COLUMN, '$1')
   return {
     comparison,
@@ -153,7 +153,7 @@ export async function findColumnName(
  */
 export async function findAbsentField(
   term: Term,
-  { all }: LookAhead,
+  { all }: ProofSearches,
   { isErasing, exampleNames }: { readonly isErasing: boolean; readonly exampleNames: string },
 ): Promise<Suspect | undefined> {
   const { comparison } = term
@@ -161,7 +161,7 @@ export async function findAbsentField(
   // `error IS NULL` asks for the absence on purpose, and rightly reads everything if there were no
   // errors. Only `erase` is stopped by it.
   if (!selectsAbsence(term) || (comparison.kind === 'null' && !isErasing)) return undefined
-  if (await all(filterOf([presence([path.names])]))) return undefined
+  if (await all(conditionFilterOf([presence([path.names])]))) return undefined
   return {
     comparison,
     cause: `--where selects records that lack the field ${path.text}, but all of them lack it`,
@@ -176,11 +176,11 @@ export async function findAbsentField(
 export async function findAbsentValue(
   term: Term,
   ignoreCase: boolean,
-  { all }: LookAhead,
+  { all }: ProofSearches,
 ): Promise<Suspect | undefined> {
   const { comparison } = term
   if (!selectsAbsence(term) || isOrder(comparison) || isAboutNull(comparison)) return undefined
-  if (await all(filterOf([equalityOf(comparison)], ignoreCase))) return undefined
+  if (await all(conditionFilterOf([equalityOf(comparison)], ignoreCase))) return undefined
   return {
     comparison,
     cause: `--where excludes a value that ${comparison.path.text} has in no record, and selects every record`,

@@ -11,10 +11,10 @@ import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ConditionFindings } from '../where/condition-findings.ts'
-import { type Condition, type Expression, parseCondition } from '../where/condition-syntax.ts'
+import { type WhereCondition, type Expression, parseCondition } from '../where/condition-syntax.ts'
 import { ALWAYS, NEVER, type Term, termsOf, withComparisons } from '../where/condition-terms.ts'
 import { findAbsentField, findAbsentValue, findColumnName, findOtherCase } from './absences.ts'
-import { filterOf, type LookAhead } from './look-ahead.ts'
+import { conditionFilterOf, type ProofSearches } from './look-ahead.ts'
 import { findMismatches } from './mismatches.ts'
 import type { Suspect } from './suspect.ts'
 import { findOtherMeaning, findSecondField } from './words.ts'
@@ -23,7 +23,7 @@ import { findOtherMeaning, findSecondField } from './words.ts'
  * The facts that `erase` has found with the filter. Its checks are stricter, because it removes the
  * records.
  */
-export interface Erasing {
+export interface EraseFacts {
   readonly selectsAll: boolean
   /**
    * Whether the records are those of one topic among several. The meaning of the conditions' words
@@ -40,15 +40,15 @@ export interface Erasing {
  */
 export async function refuseMistakes(
   filter: RecordFilter,
-  records: LookAhead,
-  erasing?: Erasing,
+  records: ProofSearches,
+  erasing?: EraseFacts,
 ): Promise<ConditionFindings | undefined> {
   const { all, selected } = records
   const { conditions } = filter.options
   // The probe has the conditions but selects nothing, so that a search with it sees all records and
   // collects their findings.
   const parts = [...conditions.map(({ expression }) => expression), NEVER]
-  const newProbe = (): RecordFilter => filterOf(parts, ignoresCase(conditions))
+  const newProbe = (): RecordFilter => conditionFilterOf(parts, ignoresCase(conditions))
   const probe = newProbe()
   const inRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
   const error =
@@ -67,7 +67,7 @@ export async function refuseMistakes(
  */
 export async function noteMistakes(
   { options: { conditions } }: RecordFilter,
-  records: LookAhead,
+  records: ProofSearches,
   onNote: (text: string) => void,
 ): Promise<void> {
   const error = await findBrokenGrammar(conditions, records)
@@ -83,8 +83,8 @@ export async function noteMistakes(
 async function findMistake(
   { options }: RecordFilter,
   probe: RecordFilter,
-  records: LookAhead,
-  erasing: Erasing | undefined,
+  records: ProofSearches,
+  erasing: EraseFacts | undefined,
 ): Promise<InvalidArgumentError | undefined> {
   const { conditions } = options
   const broken = erasing?.isPart === true ? undefined : await findBrokenGrammar(conditions, records)
@@ -92,18 +92,22 @@ async function findMistake(
   const suspects = await findSuspects(conditions, probe, records, erasing)
   const ignoreCase = ignoresCase(conditions)
   const differ = async (one: Expression, other: Expression): Promise<boolean> => {
-    const parts = [both(one, { kind: 'not', part: other }), both(other, { kind: 'not', part: one })]
+    const parts = [
+      conjunctionOf(one, { kind: 'not', part: other }),
+      conjunctionOf(other, { kind: 'not', part: one }),
+    ]
     return (
-      (await records.selected(filterOf([{ kind: 'or', parts }], ignoreCase, options))) !== undefined
+      (await records.selected(conditionFilterOf([{ kind: 'or', parts }], ignoreCase, options))) !==
+      undefined
     )
   }
-  const written = both(...conditions.map(({ expression }) => expression))
+  const written = conjunctionOf(...conditions.map(({ expression }) => expression))
 
   const respelled = suspects.filter(({ isRespelled }) => isRespelled)
   if (respelled[0] !== undefined) {
     const texts = edited(conditions, respelled)
     const meant = texts.map((it) => parseCondition(it, { ignoreCase }).expression)
-    if (await differ(written, both(...meant))) return errorOf(respelled[0], texts, erasing)
+    if (await differ(written, conjunctionOf(...meant))) return errorOf(respelled[0], texts, erasing)
   }
   const others = suspects.filter(({ isRespelled }) => !isRespelled)
   if (others[0] === undefined) return undefined
@@ -121,20 +125,21 @@ async function findMistake(
  * a record has that text.
  */
 async function findBrokenGrammar(
-  conditions: readonly Condition[],
-  records: LookAhead,
+  conditions: readonly WhereCondition[],
+  records: ProofSearches,
 ): Promise<InvalidArgumentError | undefined> {
   for (const { doubt, ignoreCase } of conditions)
-    if (doubt && !(await records.all(filterOf([doubt.proof], ignoreCase)))) return doubt.error
+    if (doubt && !(await records.all(conditionFilterOf([doubt.proof], ignoreCase))))
+      return doubt.error
   return undefined
 }
 
 /** Returns all suspect comparisons, with those first whose causes explain the most. */
 async function findSuspects(
-  conditions: readonly Condition[],
+  conditions: readonly WhereCondition[],
   probe: RecordFilter,
-  records: LookAhead,
-  erasing: Erasing | undefined,
+  records: ProofSearches,
+  erasing: EraseFacts | undefined,
 ): Promise<Suspect[]> {
   const terms = checkedTerms(conditions)
   const mismatches = await findMismatches(terms, probe, records)
@@ -158,7 +163,10 @@ async function findSuspects(
   return all.filter((it) => it !== undefined)
 }
 
-async function findWords(conditions: readonly Condition[], records: LookAhead): Promise<Suspect[]> {
+async function findWords(
+  conditions: readonly WhereCondition[],
+  records: ProofSearches,
+): Promise<Suspect[]> {
   const ignoreCase = ignoresCase(conditions)
   const words: Suspect[] = []
   for (const { comparison } of checkedTerms(conditions)) {
@@ -173,7 +181,7 @@ async function findWords(conditions: readonly Condition[], records: LookAhead): 
 function errorOf(
   { comparison, cause, remedy }: Suspect,
   texts: readonly string[],
-  erasing: Erasing | undefined,
+  erasing: EraseFacts | undefined,
 ): InvalidArgumentError {
   const flags = texts.map((text) => `--where ${shellQuoted(text)}`).join(' ')
   return new InvalidArgumentError(erasing ? `${cause}, so nothing was changed` : cause, {
@@ -182,7 +190,7 @@ function errorOf(
 }
 
 /** Returns the texts of the conditions with the corrections of these suspects applied. */
-function edited(conditions: readonly Condition[], suspects: readonly Suspect[]): string[] {
+function edited(conditions: readonly WhereCondition[], suspects: readonly Suspect[]): string[] {
   return conditions.map(({ text = '', expression }) => {
     const own = new Set(termsOf(expression).map(({ comparison }) => comparison))
     return suspects
@@ -195,16 +203,16 @@ function edited(conditions: readonly Condition[], suspects: readonly Suspect[]):
 }
 
 /** Returns the terms of the conditions, without those whose path begins with `?`. */
-export function checkedTerms(conditions: readonly Condition[]): Term[] {
+export function checkedTerms(conditions: readonly WhereCondition[]): Term[] {
   return conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter(({ comparison }) => !comparison.path.isOptional)
 }
 
-function ignoresCase(conditions: readonly Condition[]): boolean {
+function ignoresCase(conditions: readonly WhereCondition[]): boolean {
   return conditions.some(({ ignoreCase }) => ignoreCase)
 }
 
-function both(...parts: Expression[]): Expression {
+function conjunctionOf(...parts: Expression[]): Expression {
   return { kind: 'and', parts }
 }

@@ -6,12 +6,12 @@
 import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ReadEvent } from '../record-pass.ts'
-import { derivedSource, type RecordSource, type SourceSelection } from '../record-source.ts'
+import { derivedSource, type PartitionSource, type SourceSelection } from '../record-source.ts'
 import { hasAnySpelling } from './absences.ts'
 import { checkedTerms, noteMistakes, refuseMistakes } from './check.ts'
-import { lookAhead } from './look-ahead.ts'
+import { proofSearchesOf } from './look-ahead.ts'
 import { mismatchesOf } from './mismatches.ts'
-import { hasUnread, refuseUnparsed } from './unparsed.ts'
+import { hasUnparsedValues, refuseUnparsed } from './unparsed.ts'
 
 export interface CheckOptions {
   readonly selection: SourceSelection
@@ -32,11 +32,11 @@ export interface CheckOptions {
  * @param logs the same partitions, without the bounds that the caller may have given each
  */
 export function checkedSources(
-  sources: readonly RecordSource[],
-  { decoded, logs }: Readonly<Record<'decoded' | 'logs', readonly RecordSource[]>>,
+  sources: readonly PartitionSource[],
+  { decoded, logs }: Readonly<Record<'decoded' | 'logs', readonly PartitionSource[]>>,
   filter: RecordFilter,
   { selection, decoding, signal, onNote }: CheckOptions,
-): RecordSource[] {
+): PartitionSource[] {
   const { follow, startAt, startsInFile, endOffset, startTimestamp, endTimestamp } = selection
   const whole: SourceSelection = {
     maxDecompressedBytes: selection.maxDecompressedBytes,
@@ -49,17 +49,17 @@ export function checkedSources(
   // whole log.
   const range =
     follow === true ? {} : { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }
-  const { selected, early } = lookAhead(decoded, { ...whole, ...range }, signal)
+  const { selected, early } = proofSearchesOf(decoded, { ...whole, ...range }, signal)
   const bounds = [startAt, endOffset, startTimestamp, endTimestamp]
   const isWhole =
     logs === decoded && (follow === true || bounds.every((it) => (it ?? 'earliest') === 'earliest'))
-  const all = isWhole ? selected : lookAhead(logs, whole, signal).selected
+  const all = isWhole ? selected : proofSearchesOf(logs, whole, signal).selected
   const records = { all, selected, early }
   const checkValues = once(() => refuseUnparsed(filter, { ...records, decoding }))
   const checkKinds = once(() => refuseMistakes(filter, { ...records, early: selected }))
   const checkFirst = once(async () => {
     if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))
-    if (hasUnread(await refuseMistakes(filter, records))) await checkValues()
+    if (hasUnparsedValues(await refuseMistakes(filter, records))) await checkValues()
   })
   // The start of each pass that has ended, by the index of its source. A resumed export begins
   // later than the selected range does.
@@ -70,7 +70,7 @@ export function checkedSources(
       missing.includes(comparison.path.text),
     )
     for (const [index, startAt] of terms.length === 0 ? [] : ended) {
-      const part = lookAhead(
+      const part = proofSearchesOf(
         decoded.slice(index, index + 1),
         { ...whole, ...range, startAt },
         signal,
@@ -80,7 +80,7 @@ export function checkedSources(
     return undefined
   })
   const checkEnd = async (index: number, own: SourceSelection): Promise<undefined> => {
-    if (hasUnread(filter.findings)) await checkValues()
+    if (hasUnparsedValues(filter.findings)) await checkValues()
     if (mismatchesOf(filter).length > 0) await checkKinds()
     if (ended.set(index, own.startAt).size === sources.length) await checkSpellings()
   }

@@ -7,7 +7,7 @@ import type { LogRecord } from '../../../records/record.ts'
 import { yieldToEventLoop } from '../../operation.ts'
 import { consume, type ConsumeOptions } from '../consume.ts'
 import { NO_FILTER, RecordFilter } from '../filter.ts'
-import type { RecordSource, SourceSelection } from '../record-source.ts'
+import type { PartitionSource, SourceSelection } from '../record-source.ts'
 import type { Expression } from '../where/condition-syntax.ts'
 import { REPORTED_ELSEWHERE } from '../../omission.ts'
 
@@ -18,14 +18,14 @@ import { REPORTED_ELSEWHERE } from '../../omission.ts'
 const EARLY_RECORDS = 1000n
 const EARLY_BYTES = 1024 * 1024
 
-export interface Found {
+export interface FoundRecord {
   readonly record: LogRecord
-  readonly source: RecordSource
+  readonly source: PartitionSource
 }
 
-export interface Wanted {
+export interface SearchControl {
   /** A further test. Only the selected records that it accepts count as a match. */
-  readonly accepts?: (found: Found) => boolean
+  readonly accepts?: (found: FoundRecord) => boolean
   /** Returns true to end the search without a match. */
   readonly isDone?: () => boolean
 }
@@ -34,13 +34,16 @@ export interface Wanted {
  * Finds the first record that a filter selects; undefined if there is none. The record's bytes may
  * be reused by the next search.
  */
-export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<Found | undefined>
+export type Search = (
+  filter: RecordFilter,
+  control?: SearchControl,
+) => Promise<FoundRecord | undefined>
 
 /**
  * The three scopes in which a check can search for a record that proves a name, a word or a kind of
  * value right. The command's other filters do not apply to them.
  */
-export interface LookAhead {
+export interface ProofSearches {
   /** Searches the whole logs. It is the same function as `selected` if no range is selected. */
   readonly all: Search
   /** Searches the selected offsets and times. */
@@ -49,8 +52,8 @@ export interface LookAhead {
   readonly early: Search
 }
 
-interface Part {
-  readonly source: RecordSource
+interface SourceRange {
+  readonly source: PartitionSource
   readonly range: SourceSelection
 }
 
@@ -58,17 +61,17 @@ interface Part {
  * Returns the searches over a range of some sources. They skip damage silently, because the
  * command's own search reports it.
  */
-export function lookAhead(
-  sources: readonly RecordSource[],
+export function proofSearchesOf(
+  sources: readonly PartitionSource[],
   range: SourceSelection,
   signal?: AbortSignal,
-): Omit<LookAhead, 'all'> {
+): Omit<ProofSearches, 'all'> {
   const parts = sources.map((source) => ({ source, range }))
-  let first: Promise<Part[]> | undefined
+  let first: Promise<SourceRange[]> | undefined
   return {
-    selected: (filter, wanted) => search(parts, filter, wanted, signal),
-    early: async (filter, wanted) =>
-      search(await (first ??= firstOf(parts, signal)), filter, wanted, signal),
+    selected: (filter, control) => search(parts, filter, control, signal),
+    early: async (filter, control) =>
+      search(await (first ??= earlyPartsOf(parts, signal)), filter, control, signal),
   }
 }
 
@@ -76,7 +79,7 @@ export function lookAhead(
  * Returns a filter with the given expressions as its conditions.
  * @param others the other criteria of the filter, whose own conditions are replaced
  */
-export function filterOf(
+export function conditionFilterOf(
   parts: readonly Expression[],
   ignoreCase = false,
   others = NO_FILTER,
@@ -86,12 +89,12 @@ export function filterOf(
 }
 
 async function search(
-  parts: readonly Part[],
+  parts: readonly SourceRange[],
   filter: RecordFilter,
-  { accepts = () => true, isDone = () => false }: Wanted = {},
+  { accepts = () => true, isDone = () => false }: SearchControl = {},
   signal?: AbortSignal,
-): Promise<Found | undefined> {
-  let found: Found | undefined
+): Promise<FoundRecord | undefined> {
+  let found: FoundRecord | undefined
   for (const { source, range } of parts) {
     await walk(
       { source, range: { ...range, filter } },
@@ -114,8 +117,11 @@ async function search(
 }
 
 /** Returns the parts shortened to the records of the `early` search. */
-async function firstOf(parts: readonly Part[], signal?: AbortSignal): Promise<Part[]> {
-  const first: Part[] = []
+async function earlyPartsOf(
+  parts: readonly SourceRange[],
+  signal?: AbortSignal,
+): Promise<SourceRange[]> {
+  const first: SourceRange[] = []
   let [offsets, bytes] = [0n, 0]
   const needsMore = (): boolean => offsets < EARLY_RECORDS && bytes < EARLY_BYTES
   for (const part of parts) {
@@ -141,7 +147,7 @@ async function firstOf(parts: readonly Part[], signal?: AbortSignal): Promise<Pa
 }
 
 async function walk(
-  { source, range }: Part,
+  { source, range }: SourceRange,
   options: Pick<ConsumeOptions, 'take' | 'onPassed' | 'signal'>,
 ): Promise<void> {
   await closeAfter(await source.open(range), async (pass) => {

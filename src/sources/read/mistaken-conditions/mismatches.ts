@@ -6,18 +6,18 @@
  */
 import type { RecordFilter } from '../filter.ts'
 import { operandsOf } from '../where/comparison.ts'
-import { isOrder, kindOfOperand, type Mismatch } from '../where/condition-kinds.ts'
+import { isOrder, kindOfOperand, type KindMismatch } from '../where/condition-kinds.ts'
 import { findCounterpart, mismatchCause, mismatchRemedy } from '../where/condition-mismatch.ts'
-import type { Comparison } from '../where/condition-syntax.ts'
+import type { FieldComparison } from '../where/condition-syntax.ts'
 import { selectsAbsence, type Term } from '../where/condition-terms.ts'
-import type { LookAhead } from './look-ahead.ts'
+import type { ProofSearches } from './look-ahead.ts'
 import type { Edit, Suspect } from './suspect.ts'
 
 /**
  * Returns the mismatches that count as mistakes, among the records that a filter has seen. A path
  * that begins with `?` is exempt, and so is a field that had the right kind in some records.
  */
-export function mismatchesOf({ findings }: RecordFilter): Mismatch[] {
+export function mismatchesOf({ findings }: RecordFilter): KindMismatch[] {
   return (findings?.mismatches() ?? []).filter(
     (it) => !it.isPartial && !it.comparison.path.isOptional && !isMerelyUnequal(it),
   )
@@ -27,11 +27,11 @@ export function mismatchesOf({ findings }: RecordFilter): Mismatch[] {
  * Whether a mismatch is only a test for equality between numbers and texts. Codes such as 10115 and
  * "SW1A" share a field, so it is no mistake to look for the kind that has not occurred yet.
  */
-function isMerelyUnequal(mismatch: Mismatch): boolean {
-  const { comparison, kind, held } = mismatch
+function isMerelyUnequal(mismatch: KindMismatch): boolean {
+  const { comparison, kind, fieldKinds } = mismatch
   return (
     !isOrder(comparison) &&
-    [kind, ...held].every((it) => it === 'number' || it === 'text') &&
+    [kind, ...fieldKinds].every((it) => it === 'number' || it === 'text') &&
     mismatch.operands.every((it) => findCounterpart(it, mismatch) === undefined)
   )
 }
@@ -45,7 +45,7 @@ function isMerelyUnequal(mismatch: Mismatch): boolean {
 export async function findMismatches(
   terms: readonly Term[],
   probe: RecordFilter,
-  records: LookAhead,
+  records: ProofSearches,
 ): Promise<Suspect[]> {
   const selecting = terms.filter(selectsAbsence).map(({ comparison }) => comparison)
   const isDone = (): boolean =>
@@ -71,17 +71,17 @@ export async function findMismatches(
   })
 }
 
-function editsOf(mismatch: Mismatch): Edit[] {
+function editsOf(mismatch: KindMismatch): Edit[] {
   return mismatch.operands.flatMap((operand) => {
     const meant = findCounterpart(operand, mismatch)
     return meant === undefined || operand.written === undefined ? [] : { ...operand.written, meant }
   })
 }
 
-function pathOf({ path }: Comparison): string {
+function pathOf({ path }: FieldComparison): string {
   return JSON.stringify(path.names)
 }
 
-function isPlain({ comparison, kind }: Mismatch): boolean {
+function isPlain({ comparison, kind }: KindMismatch): boolean {
   return !isOrder(comparison) && (kind === 'boolean' || kind === 'number' || kind === 'text')
 }

@@ -4,13 +4,13 @@
  */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { JsonField } from '../../../base/text/json-fields.ts'
-import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../../internal-topics/internal-topics.ts'
 import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ConditionFindings } from '../where/condition-findings.ts'
 import { ALWAYS } from '../where/condition-terms.ts'
 import { WrongRecordsError } from '../wrong-records-error.ts'
-import { filterOf, type Found, type Search } from './look-ahead.ts'
+import { conditionFilterOf, type FoundRecord, type Search } from './look-ahead.ts'
 
 const HINT =
   'for Avro or Protobuf, give --value-decoder and the schema; --value-regex searches text'
@@ -29,7 +29,7 @@ interface UnparsedOptions {
  * Whether a search has seen values that call for {@link refuseUnparsed}: one that begins like a
  * schema id, or only values that are not JSON.
  */
-export function hasUnread(findings: ConditionFindings | undefined): boolean {
+export function hasUnparsedValues(findings: ConditionFindings | undefined): boolean {
   return (
     findings !== undefined && (findings.hasBinary || (findings.hasUnparsed && !findings.hasParsed))
   )
@@ -44,7 +44,7 @@ export async function refuseUnparsed(
   filter: RecordFilter,
   { selected, all, decoding, outcome = '' }: UnparsedOptions,
 ): Promise<void> {
-  const hintFor = ({ record }: Found): string => {
+  const hintFor = ({ record }: FoundRecord): string => {
     const fitting = decoding.hintFor(record, filter.options)
     return fitting === undefined ? HINT : `the topic ${fitting}`
   }
@@ -58,7 +58,7 @@ export async function refuseUnparsed(
   const untried = await findUntried(filter, selected)
   if (untried === undefined) return
   const hint = hintFor(untried)
-  if (await all(filterOf([ALWAYS]))) return
+  if (await all(conditionFilterOf([ALWAYS]))) return
   throw new InvalidArgumentError(
     `--where could not be tried, because no value of ${untried.source.topic} is JSON${outcome}`,
     { hint },
@@ -73,18 +73,18 @@ export async function findEncoded(
   { options }: RecordFilter,
   search: Search,
   { needsValueDecoder }: Decoding,
-): Promise<Found | undefined> {
+): Promise<FoundRecord | undefined> {
   // With a value decoder there is nothing to find, because the decoder reports the values that it
   // cannot read.
   if (needsValueDecoder === undefined) return undefined
   const json = new JsonField()
-  return search(filterOf([], false, options), {
+  return search(conditionFilterOf([], false, options), {
     accepts: ({ record, source }) =>
       record.value !== null &&
       needsValueDecoder(record) &&
       // Two cases need no decoder: conditions see the values of an internal topic decoded, and a
       // header can name the schema of plain JSON.
-      !isKafkasOwn(source.topic) &&
+      !isKafkaInternalTopic(source.topic) &&
       !json.read(record.value, 0, record.value.length),
   })
 }
@@ -96,7 +96,9 @@ export async function findEncoded(
 export async function findUntried(
   { options }: RecordFilter,
   search: Search,
-): Promise<Found | undefined> {
-  if (await search(filterOf([ALWAYS], false, options))) return undefined
-  return search(filterOf([], false, options), { accepts: ({ record }) => record.value !== null })
+): Promise<FoundRecord | undefined> {
+  if (await search(conditionFilterOf([ALWAYS], false, options))) return undefined
+  return search(conditionFilterOf([], false, options), {
+    accepts: ({ record }) => record.value !== null,
+  })
 }

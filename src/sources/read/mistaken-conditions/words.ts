@@ -8,10 +8,10 @@ import { JsonField } from '../../../base/text/json-fields.ts'
 import { patternInSlashes } from '../pattern.ts'
 import { isOnlyText, operandsOf } from '../where/comparison.ts'
 import { isOrder } from '../where/condition-kinds.ts'
-import { type Comparison, parseCondition } from '../where/condition-syntax.ts'
+import { type FieldComparison, parseCondition } from '../where/condition-syntax.ts'
 import { equalityOf, presence } from '../where/condition-terms.ts'
 import { readingsOf } from '../where/formatted-number.ts'
-import { filterOf, type LookAhead } from './look-ahead.ts'
+import { conditionFilterOf, type ProofSearches } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
 /**
@@ -30,9 +30,9 @@ const WILDCARD = /^[*%]\p{L}{2}|\p{L}{2}[*%]$/u
  * a selected record.
  */
 export async function findOtherMeaning(
-  comparison: Comparison,
+  comparison: FieldComparison,
   ignoreCase: boolean,
-  { all, selected }: LookAhead,
+  { all, selected }: ProofSearches,
 ): Promise<Suspect | undefined> {
   const { kind, path } = comparison
   const written =
@@ -42,12 +42,13 @@ export async function findOtherMeaning(
   if (meanings.length === 0) return undefined
   // If the field has slashes in some record, as a URL does, the slashes of `/admin/` may well be
   // meant literally.
-  const proof: Comparison = kind === '~' ? { kind, path, pattern: /\// } : equalityOf(comparison)
-  if (await all(filterOf([proof], ignoreCase))) return undefined
+  const proof: FieldComparison =
+    kind === '~' ? { kind, path, pattern: /\// } : equalityOf(comparison)
+  if (await all(conditionFilterOf([proof], ignoreCase))) return undefined
   for (const meaning of meanings) {
     const meant = `${path.text} ${meaning}`
     const { expression } = parseCondition(meant, { ignoreCase })
-    if (!(await selected(filterOf([expression], ignoreCase)))) continue
+    if (!(await selected(conditionFilterOf([expression], ignoreCase)))) continue
     return {
       comparison,
       cause:
@@ -94,9 +95,9 @@ function meaningsOf(text: string): string[] {
  * kind, as in `shipped < ordered`.
  */
 export async function findSecondField(
-  comparison: Comparison,
+  comparison: FieldComparison,
   ignoreCase: boolean,
-  { all, early }: LookAhead,
+  { all, early }: ProofSearches,
 ): Promise<Suspect | undefined> {
   for (const operand of operandsOf(comparison).slice(0, MAX_WORDS)) {
     const { text, asPath } = operand
@@ -109,14 +110,15 @@ export async function findSecondField(
     // If the two fields are never equal, then `status != paid` selects the same records with either meaning.
     const isComparable = (other: JsonField): boolean =>
       other.kind === field.kind && (isOrder(comparison) || other.text() === field.text())
-    const found = await early(filterOf([presence(paths)]), {
+    const found = await early(conditionFilterOf([presence(paths)]), {
       accepts: ({ record: { value } }) =>
         value !== null &&
         root.read(value, 0, value.length) &&
         (field.kind === 'string' || field.kind === 'number') &&
         others.some(isComparable),
     })
-    if (found === undefined || (await all(filterOf([equalityOf(comparison)], ignoreCase)))) continue
+    if (found === undefined || (await all(conditionFilterOf([equalityOf(comparison)], ignoreCase))))
+      continue
     return {
       comparison,
       cause: `--where takes ${text} for a text and not for a field, because it cannot compare two fields`,

@@ -7,7 +7,7 @@ import type { Batch } from '../../../records/batch.ts'
 import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
 import type { LeftOutBatch } from '../left-out.ts'
 import type { ReadEvent } from '../record-pass.ts'
-import type { ReadRange } from './cut.ts'
+import type { PieceRange } from './cut.ts'
 import { giveUp } from './job.ts'
 
 /**
@@ -17,7 +17,7 @@ import { giveUp } from './job.ts'
 const MAX_TRANSACTIONAL_BATCHES = 250_000
 
 /** The place of one batch of a piece, with running totals. */
-interface Mark {
+interface BatchMark {
   readonly at: LogPosition
   readonly crc: number
   readonly nextOffset: number
@@ -38,13 +38,13 @@ export interface MarksOptions extends Pick<WalkedRange, 'from' | 'startOffset'> 
 /** Remembers the batches of a piece, and describes ranges of them for the command's pass. */
 export class BatchMarks {
   readonly #options: MarksOptions
-  readonly #all: Mark[] = []
+  readonly #all: BatchMark[] = []
   readonly #transactions: bigint[] = []
   readonly #gaps: WalkedRange['gaps'][number][] = []
   readonly #leftOut: LeftOutBatch[] = []
-  #last: Mark | undefined
+  #last: BatchMark | undefined
   #hasBatches = false
-  #firstTransaction: Mark | undefined
+  #firstTransaction: BatchMark | undefined
 
   constructor(options: MarksOptions) {
     this.#options = options
@@ -80,7 +80,7 @@ export class BatchMarks {
   }
 
   /** Returns the whole piece as one range. It gives the piece up if that has no batch. */
-  whole(): ReadRange {
+  whole(): PieceRange {
     return this.#range(this.#options.from, undefined, this.#last ?? giveUp())
   }
 
@@ -88,9 +88,9 @@ export class BatchMarks {
    * Returns the ranges between the batches that contain the given rising offsets. A search uses it
    * for the ranges without a match. Ranges of at most `leastBytes` are left out.
    */
-  rangesWithout(offsets: readonly number[], leastBytes: number): ReadRange[] {
+  rangesWithout(offsets: readonly number[], leastBytes: number): PieceRange[] {
     const all = this.#all
-    const ranges: ReadRange[] = []
+    const ranges: PieceRange[] = []
     let first = 0
     const endBefore = (index: number): void => {
       const [before, from, last] = [all[first - 1], all[first], all[index - 1]]
@@ -107,7 +107,7 @@ export class BatchMarks {
     return ranges
   }
 
-  #range(from: LogPosition, before: Mark | undefined, last: Mark): ReadRange {
+  #range(from: LogPosition, before: BatchMark | undefined, last: BatchMark): PieceRange {
     const { bytes = 0, transactionsLength = 0 } = before ?? {}
     const transactionAt = this.#firstTransaction?.bytes ?? Infinity
     const isInRange = (to: bigint | number): boolean =>

@@ -21,7 +21,7 @@ export const TEXT_SCALE = 1 / 4
 /**
  * A range that a worker has read, with the guesses on transactions that the command has to check.
  */
-export interface ReadRange extends WalkedRange {
+export interface PieceRange extends WalkedRange {
   /**
    * Three numbers for each transactional batch: its producer id, its base offset, and 1 if the
    * worker took it for aborted, or else 0.
@@ -39,7 +39,7 @@ export interface ReadRange extends WalkedRange {
  * The event of a pass that has stopped between two batches, where a piece may begin. It is valid
  * until the next event.
  */
-export interface Cut {
+export interface PieceCut {
   readonly kind: 'cut'
   readonly at: LogPosition
   /** Whether the pass begins here, or begins again here after a change by a broker. */
@@ -57,7 +57,7 @@ export interface Cut {
    * Skips a range that begins here, and returns whether it did. Each layer of the pass may wrap
    * this function, and returns false if it has to see the range's batches itself.
    */
-  skip: (range: ReadRange) => boolean
+  skip: (range: PieceRange) => boolean
 }
 
 /**
@@ -69,7 +69,7 @@ export interface OutputJob {
 }
 
 /** The event with a worker's output for a piece. Its bytes are valid until the next event. */
-export interface MadePiece {
+export interface FinishedPiece {
   readonly kind: 'piece'
   readonly bytes: Uint8Array
   readonly records: number
@@ -112,5 +112,5 @@ export interface PieceOutput {
    * piece.
    * @param isLast whether the piece ends its partition
    */
-  accepts(made: MadePiece, isLast: boolean): boolean
+  accepts(made: FinishedPiece, isLast: boolean): boolean
 }

@@ -55,7 +55,10 @@ export class JobSize {
    * Adds a piece, and returns the estimated record bytes of the whole job. That is 0 until a
    * full-sized piece's worth has been added.
    */
-  with({ sizeInBytes, recordBytes }: Pick<PlannedPiece, 'sizeInBytes' | 'recordBytes'>): number {
+  addPlanned({
+    sizeInBytes,
+    recordBytes,
+  }: Pick<PlannedPiece, 'sizeInBytes' | 'recordBytes'>): number {
     this.#storedBytes += sizeInBytes
     this.#recordBytes += recordBytes
     if (this.#recordBytes < pieceSize.bytes) return 0
@@ -67,8 +70,8 @@ export class JobSize {
    * Like {@link addPlanned}, for a piece that has just been read. It returns 0 for as long as the
    * rest of the job seems to take less than `LONG_JOB_MS`.
    */
-  after(piece: Parameters<JobSize['with']>[0]): number {
-    const estimate = this.with(piece)
+  addFinished(piece: Parameters<JobSize['addPlanned']>[0]): number {
+    const estimate = this.addPlanned(piece)
     const [from, to] = [this.#interval, { ms: this.#now(), storedBytes: this.#storedBytes }]
     if (to.ms - from.ms >= INTERVAL_MS) {
       const msPerByte = (to.ms - from.ms) / (to.storedBytes - from.storedBytes)

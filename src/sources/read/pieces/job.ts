@@ -8,8 +8,8 @@ import type { DecodingMessage } from '../decoding.ts'
 import type { FilterMessage, RecordFilter } from '../filter.ts'
 import type { InternalForm } from '../filtered-source.ts'
 import type { OffsetList } from '../../../base/collections/offset-list.ts'
-import type { PartitionName, Selection } from '../record-pass.ts'
-import type { OutputJob, ReadRange } from './cut.ts'
+import type { PartitionName, PassSelection } from '../record-pass.ts'
+import type { OutputJob, PieceRange } from './cut.ts'
 
 /**
  * The largest batch, stored or decompressed, that a worker reads. A larger one is left to the
@@ -19,7 +19,7 @@ export const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
 /** The selection, the decoders and the output, which many pieces share. */
 export interface PieceJob {
-  readonly selection: Selection
+  readonly selection: PassSelection
   readonly filter: FilterMessage | undefined
   readonly decoding: DecodingMessage | undefined
   /**
@@ -33,7 +33,7 @@ export interface PieceJob {
  * The batches of a partition that begin at or after `from`, and before `to`. If `to` is undefined,
  * they reach to the log end.
  */
-export interface Piece {
+export interface PartitionPiece {
   readonly partition: PartitionName & { readonly dir: string; readonly form: InternalForm }
   readonly from: LogPosition
   readonly to: LogPosition | undefined
@@ -62,7 +62,7 @@ export interface SharedJob {
 /** Everything that a worker needs to process one piece. */
 export interface OrderMessage {
   readonly job: SharedJob
-  readonly piece: Piece
+  readonly piece: PartitionPiece
   /** The value of `pieceSize.bytes` in the command's thread. */
   readonly pieceBytes: number
   /**
@@ -74,7 +74,7 @@ export interface OrderMessage {
 
 export interface PieceResult {
   /** The ranges that the command may skip. A job with output has exactly one. */
-  readonly ranges: readonly ReadRange[]
+  readonly ranges: readonly PieceRange[]
   readonly outputBytes: number
   readonly records: number
   readonly facts?: unknown
@@ -94,5 +94,5 @@ export function findingsVersion(
   filter: RecordFilter | undefined,
   decoding: DecodingMessage | undefined,
 ): string {
-  return `${filter?.version} ${decoding?.findings.size}`
+  return `${filter?.version} ${decoding?.cache.size}`
 }

@@ -5,12 +5,12 @@
  * worker has done or lets the pass read on.
  */
 import { comparePositions } from '../../scan/walked-range.ts'
-import type { ReadEvent, SourcePass } from '../record-pass.ts'
+import type { ReadEvent, PartitionPass } from '../record-pass.ts'
 import type { RecordWindow } from '../record-window.ts'
-import type { Cut, PieceOutput, ReadRange } from './cut.ts'
+import type { PieceCut, PieceOutput, PieceRange } from './cut.ts'
 import type { PieceResult } from './job.ts'
 import type { PlannedPiece } from './plan.ts'
-import { endCodecThreads, madePiece, type Order, type PiecePool } from './pool.ts'
+import { endCodecThreads, finishedPieceOf, type PieceOrder, type PiecePool } from './pool.ts'
 import type { PieceQueue } from './queue.ts'
 
 /** An event without content, after which the consumer simply asks for the next one. */
@@ -31,8 +31,8 @@ export interface PiecedPassOptions {
    * Moves the queue to the piece at a cut, and returns that piece. `order` then asks the workers
    * for it and for the following ones.
    */
-  readonly advance: (cut: Cut) => PlannedPiece | undefined
-  readonly order: (cut: Cut) => ReturnType<PieceQueue['order']>
+  readonly advance: (cut: PieceCut) => PlannedPiece | undefined
+  readonly order: (cut: PieceCut) => ReturnType<PieceQueue['order']>
   readonly onDone: (piece: PlannedPiece) => void
 }
 
@@ -40,23 +40,23 @@ export interface PiecedPassOptions {
  * A pass that takes the results of workers where it can, and otherwise delivers the events of the
  * pass that it wraps.
  */
-export class PiecedPass implements SourcePass {
-  readonly #pass: SourcePass
+export class PiecedPass implements PartitionPass {
+  readonly #pass: PartitionPass
   readonly #options: PiecedPassOptions
   #piece: PlannedPiece | undefined
   /**
    * The ranges of the current piece in which a worker's search has found no selected record, and
    * that are still to be skipped.
    */
-  #ranges: ReadRange[] = []
+  #ranges: PieceRange[] = []
   /**
    * A cut that was delivered and not yet acted on. The consumer sees a cut first, because its job
    * may depend on it.
    */
-  #cut: Cut | undefined
+  #cut: PieceCut | undefined
   #isClosed = false
 
-  constructor(pass: SourcePass, options: PiecedPassOptions) {
+  constructor(pass: PartitionPass, options: PiecedPassOptions) {
     this.#pass = pass
     this.#options = options
   }
@@ -65,12 +65,12 @@ export class PiecedPass implements SourcePass {
     return this.#pass.isDone
   }
 
-  next(): ReturnType<SourcePass['next']> {
+  next(): ReturnType<PartitionPass['next']> {
     const cut = this.#cut
     this.#cut = undefined
     if (cut !== undefined) return this.#begin(cut)
     const event = this.#pass.next()
-    return event instanceof Promise ? event.then((it) => this.#seen(it)) : this.#seen(event)
+    return event instanceof Promise ? event.then((it) => this.#handle(it)) : this.#handle(event)
   }
 
   nextWindow(): RecordWindow | undefined {
@@ -92,11 +92,11 @@ export class PiecedPass implements SourcePass {
    * Handles an event of the wrapped pass. A cut either lies inside the current piece, at a range to
    * skip, or ends that piece.
    */
-  #seen(event: ReadEvent | undefined): ReturnType<SourcePass['next']> {
+  #handle(event: ReadEvent | undefined): ReturnType<PartitionPass['next']> {
     if (event !== undefined && event.kind !== 'cut') return event
     const piece = this.#piece
     if (piece !== undefined && event?.isFirst !== true) {
-      if (event && comparePositions(event.at, piece.to) < 0) return this.#passRange(event)
+      if (event && comparePositions(event.at, piece.to) < 0) return this.#skipRange(event)
       if (event || piece.isLast) this.#options.onDone(piece)
     }
     this.#piece = undefined
@@ -105,7 +105,7 @@ export class PiecedPass implements SourcePass {
   }
 
   /** Begins the piece at a cut, and waits for its result if a worker has started on it. */
-  #begin(cut: Cut): ReadEvent | Promise<ReadEvent> {
+  #begin(cut: PieceCut): ReadEvent | Promise<ReadEvent> {
     const { pool, advance, order } = this.#options
     const piece = (this.#piece = advance(cut))
     this.#ranges = []
@@ -116,7 +116,7 @@ export class PiecedPass implements SourcePass {
     if (current === undefined || made === undefined) return NOTHING_PASSED
     return made.then((result) => {
       const event = result && !this.#isClosed ? this.#take(cut, piece, current, result) : undefined
-      this.#options.queue.count(event !== undefined)
+      this.#options.queue.recordResult(event !== undefined)
       return event ?? NOTHING_PASSED
     })
   }
@@ -125,23 +125,28 @@ export class PiecedPass implements SourcePass {
    * Applies a worker's result at a cut, and returns the event for it; undefined if the result is of
    * no use.
    */
-  #take(cut: Cut, piece: PlannedPiece, order: Order, result: PieceResult): ReadEvent | undefined {
+  #take(
+    cut: PieceCut,
+    piece: PlannedPiece,
+    order: PieceOrder,
+    result: PieceResult,
+  ): ReadEvent | undefined {
     const { output, endOffset = Infinity } = this.#options
     const ranges = result.ranges.filter(({ nextOffset }) => nextOffset < endOffset)
     if (order.message.job.kind === 'search') {
       const bytes = ranges.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0)
       if (bytes < USEFUL_SHARE * piece.sizeInBytes) return undefined
       this.#ranges = ranges
-      return this.#passRange(cut)
+      return this.#skipRange(cut)
     }
-    const made = madePiece(order, result)
+    const made = finishedPieceOf(order, result)
     if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.skip(ranges[0]))
       return undefined
     endCodecThreads()
     return made
   }
 
-  #passRange(cut: Cut): ReadEvent {
+  #skipRange(cut: PieceCut): ReadEvent {
     const [range] = this.#ranges
     if (range !== undefined && comparePositions(range.from, cut.at) <= 0) {
       if (cut.skip(range)) this.#ranges.shift()
@@ -151,7 +156,7 @@ export class PiecedPass implements SourcePass {
     return NOTHING_PASSED
   }
 
-  #askForCut(cut: Cut): void {
+  #askForCut(cut: PieceCut): void {
     cut.stopAt(
       this.#ranges[0]?.from ?? (this.#piece?.isLast === false ? this.#piece.to : undefined),
     )

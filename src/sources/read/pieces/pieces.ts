@@ -25,10 +25,10 @@
  */
 import type { DecodingMessage } from '../decoding.ts'
 import type { InternalForm } from '../filtered-source.ts'
-import type { SourcePass, SourceSelection } from '../record-pass.ts'
-import { derivedSource, type RecordSource, sizeOfSources } from '../record-source.ts'
-import { type Cut, type OutputJob, type PieceOutput, pieceSize } from './cut.ts'
-import { findingsVersion, type Piece, type SharedJob } from './job.ts'
+import type { PartitionPass, SourceSelection } from '../record-pass.ts'
+import { derivedSource, type PartitionSource, sizeOfSources } from '../record-source.ts'
+import { type PieceCut, type OutputJob, type PieceOutput, pieceSize } from './cut.ts'
+import { findingsVersion, type PartitionPiece, type SharedJob } from './job.ts'
 import { JobSize } from './job-size.ts'
 import { PiecedPass } from './pieced-pass.ts'
 import { type PlannedPiece, planPieces } from './plan.ts'
@@ -38,14 +38,14 @@ import { WholePartitions } from './whole-partitions.ts'
 
 export interface PiecesOptions extends PiecePoolOptions {
   /** The sources of all stored partitions that the command reads. */
-  readonly sources: readonly RecordSource[]
+  readonly sources: readonly PartitionSource[]
   /** The end offset of the command's selection. */
   readonly endOffset: bigint | undefined
-  readonly formOf: (source: RecordSource) => InternalForm
+  readonly formOf: (source: PartitionSource) => InternalForm
 }
 
 /** The queue and the current job that the passes of one consumer share. */
-interface Reader {
+interface ConsumerState {
   readonly output: PieceOutput | undefined
   readonly queue: PieceQueue
   job?: {
@@ -60,7 +60,7 @@ export class Pieces {
   readonly #options: PiecesOptions
   readonly #pool: PiecePool
   readonly #size: JobSize
-  #reader: Reader | undefined
+  #consumer: ConsumerState | undefined
   #whole: WholePartitions | undefined
 
   constructor(options: PiecesOptions) {
@@ -75,9 +75,9 @@ export class Pieces {
    * worker, and the sources stay as they are.
    */
   selected(
-    sources: readonly RecordSource[],
+    sources: readonly PartitionSource[],
     decoding: DecodingMessage | undefined,
-  ): readonly RecordSource[] {
+  ): readonly PartitionSource[] {
     return decoding === undefined ? sources : this.#wrap(sources, decoding)
   }
 
@@ -85,7 +85,7 @@ export class Pieces {
    * Wraps stored sources. The workers find the ranges that a filter lets the pass skip, unless
    * {@link selected} already handles that pass.
    */
-  searched(sources: readonly RecordSource[]): readonly RecordSource[] {
+  searched(sources: readonly PartitionSource[]): readonly PartitionSource[] {
     return this.#wrap(sources, undefined)
   }
 
@@ -94,9 +94,9 @@ export class Pieces {
    * passes of `--latest-per-key` use this.
    */
   readonly whole = (
-    sources: readonly RecordSource[],
+    sources: readonly PartitionSource[],
     output: OutputJob,
-  ): readonly RecordSource[] => {
+  ): readonly PartitionSource[] => {
     if (sources.length < 2 || sources.some(({ segment }) => segment !== undefined)) return sources
     let job: SharedJob | undefined
     const whole = (this.#whole = new WholePartitions(
@@ -121,7 +121,7 @@ export class Pieces {
           const [first] = planPieces(source, undefined, {
             recordBytes: Infinity,
           })
-          this.#pool.growFor(first && isFromStart(selection) ? this.#size.with(first) : 0)
+          this.#pool.growFor(first && isFromStart(selection) ? this.#size.addPlanned(first) : 0)
           return (await whole.open(index, selection)) ?? source.open(selection)
         },
       }),
@@ -133,16 +133,19 @@ export class Pieces {
     return this.#pool.close()
   }
 
-  #wrap(sources: readonly RecordSource[], decoding: DecodingMessage | undefined): RecordSource[] {
+  #wrap(
+    sources: readonly PartitionSource[],
+    decoding: DecodingMessage | undefined,
+  ): PartitionSource[] {
     return sources.map((source, index) =>
       derivedSource(source, {
-        open: async ({ output: given, ...selection }): Promise<SourcePass> => {
+        open: async ({ output: given, ...selection }): Promise<PartitionPass> => {
           const output = decoding && given
           if (selection.hasCuts === true || (output ?? selection.filter) === undefined)
             return source.open(selection)
           const pass = await source.open({ ...selection, hasCuts: true })
-          const reader = this.#readerOf(output)
-          const { queue } = reader
+          const consumer = this.#consumerOf(output)
+          const { queue } = consumer
           this.#pool.growFor(0)
           return new PiecedPass(pass, {
             pool: this.#pool,
@@ -155,7 +158,7 @@ export class Pieces {
               ),
             order: ({ chosen }) =>
               queue.order(
-                this.#jobOf(reader, selection, decoding),
+                this.#jobOf(consumer, selection, decoding),
                 ({ source: its, from, to, isLast }) => ({
                   partition: this.#partitionOf(its),
                   from,
@@ -167,7 +170,7 @@ export class Pieces {
               ),
             onDone: (piece) => {
               output?.sizing.addRecords?.(piece.recordBytes)
-              this.#pool.growFor(this.#size.after(piece))
+              this.#pool.growFor(this.#size.addFinished(piece))
             },
           })
         },
@@ -179,11 +182,11 @@ export class Pieces {
    * Returns the state for a pass. An output reads one partition after the other, so its passes
    * share a queue. Other passes may be open at the same time, so each gets its own.
    */
-  #readerOf(output: PieceOutput | undefined): Reader {
+  #consumerOf(output: PieceOutput | undefined): ConsumerState {
     if (output === undefined) return { output, queue: new PieceQueue(this.#pool) }
-    if (this.#reader?.output === output) return this.#reader
-    this.#reader?.queue.close()
-    return (this.#reader = { output, queue: new PieceQueue(this.#pool) })
+    if (this.#consumer?.output === output) return this.#consumer
+    this.#consumer?.queue.close()
+    return (this.#consumer = { output, queue: new PieceQueue(this.#pool) })
   }
 
   /**
@@ -191,16 +194,16 @@ export class Pieces {
    * findings have changed; undefined if the workers have nothing to do.
    */
   #jobOf(
-    reader: Reader,
+    consumer: ConsumerState,
     selection: SourceSelection,
     decoding: DecodingMessage | undefined,
   ): SharedJob | undefined {
-    const output = reader.output?.job()
+    const output = consumer.output?.job()
     if ((output ?? selection.filter) === undefined) return undefined
     const version = findingsVersion(selection.filter, decoding)
-    if (reader.job?.version !== version || reader.job.output !== output)
-      reader.job = { shared: this.#share(selection, decoding, output), output, version }
-    return reader.job.shared
+    if (consumer.job?.version !== version || consumer.job.output !== output)
+      consumer.job = { shared: this.#share(selection, decoding, output), output, version }
+    return consumer.job.shared
   }
 
   #share(
@@ -213,9 +216,15 @@ export class Pieces {
     return this.#pool.share({ selection, filter: filter?.message, decoding, output })
   }
 
-  #partitionOf(source: RecordSource): Piece['partition'] {
-    const { name, topic, partition, folder } = source
-    return { name, topic, partition, dir: folder?.dir ?? '', form: this.#options.formOf(source) }
+  #partitionOf(source: PartitionSource): PartitionPiece['partition'] {
+    const { name, topic, partition, partitionDir } = source
+    return {
+      name,
+      topic,
+      partition,
+      dir: partitionDir?.dir ?? '',
+      form: this.#options.formOf(source),
+    }
   }
 }
 
@@ -224,9 +233,9 @@ export class Pieces {
  * their passes will begin.
  */
 function* piecesFrom(
-  sources: readonly RecordSource[],
+  sources: readonly PartitionSource[],
   index: number,
-  cut: Cut,
+  cut: PieceCut,
   selection: SourceSelection,
 ): Generator<PlannedPiece, void, void> {
   const { output, filter } = selection

@@ -15,10 +15,10 @@ import {
   offsetOfFileName,
   type OpenFile,
 } from '../../../storage/index.ts'
-import { findStart } from '../../scan/walk-start.ts'
+import { findBatchStart } from '../../scan/walk-start.ts'
 import { unlisted } from '../../scan/partition-listing.ts'
 import type { LogPosition } from '../../scan/walked-range.ts'
-import type { RecordSource } from '../record-source.ts'
+import type { PartitionSource } from '../record-source.ts'
 import { pieceSize } from './cut.ts'
 import { MAX_BATCH_BYTES } from './job.ts'
 
@@ -26,11 +26,11 @@ import { MAX_BATCH_BYTES } from './job.ts'
  * The minimum size that a record counts as, so that a full-sized piece fits into one row group of
  * Parquet.
  */
-const RECORD_BYTES = 180
+const MIN_RECORD_BYTES = 180
 /** The stored size of one sample. */
 const SAMPLE_BYTES = 32 * 1024
 /** The number of bytes of a segment for which one sample is taken. */
-const SAMPLED_BYTES = 128 * 1024 * 1024
+const BYTES_PER_SAMPLE = 128 * 1024 * 1024
 /**
  * The size of a small piece, as a share of a full-sized one. The command reads so little sooner
  * than it hands it to a worker.
@@ -38,7 +38,7 @@ const SAMPLED_BYTES = 128 * 1024 * 1024
 const SMALL_SHARE = 1 / 128
 
 export interface PlannedPiece {
-  readonly source: RecordSource
+  readonly source: PartitionSource
   readonly from: LogPosition
   readonly to: LogPosition
   readonly isLast: boolean
@@ -51,7 +51,7 @@ export interface PlannedPiece {
 }
 
 /** The sizing of the pieces. `recordBytes` is the decompressed size to aim for. */
-export interface PlanOptions {
+export interface PiecePlanOptions {
   readonly recordBytes: number
   /**
    * Whether the first piece is a small one, which the command reads itself, because the notes of a
@@ -67,12 +67,12 @@ export interface PlanOptions {
  * source that is no directory has none.
  */
 export function* planPieces(
-  source: RecordSource,
+  source: PartitionSource,
   start: LogPosition | undefined,
-  options: PlanOptions,
+  options: PiecePlanOptions,
 ): Generator<PlannedPiece, void, void> {
-  if (source.folder === undefined) return
-  const fs = unlisted(source.folder.fs)
+  if (source.partitionDir === undefined) return
+  const fs = unlisted(source.partitionDir.fs)
   const logs = logsOf(source, start?.segment ?? 0n)
   let index = 0
   let position = start !== undefined && logs[0]?.segment === start.segment ? start.position : 0
@@ -86,7 +86,7 @@ export function* planPieces(
     const { growth, batchBytes } =
       isSmall || options.readsHeaders === true || log === undefined
         ? NO_SAMPLE
-        : samplesOf(log)(Math.floor(position / SAMPLED_BYTES))
+        : samplesOf(log)(Math.floor(position / BYTES_PER_SAMPLE))
     const most = Math.max(options.recordBytes / growth, batchBytes)
     const sizeInBytes = Math.min(leftBytes, isSmall ? smallBytes : Math.ceil(most))
     leftBytes -= sizeInBytes
@@ -106,13 +106,14 @@ interface LogFile {
   readonly size: number
 }
 
-function logsOf({ folder, segment: only }: RecordSource, from: bigint): LogFile[] {
-  if (folder === undefined) return []
-  const segments = only === undefined ? new Set(folder.logNames.map(offsetOfFileName)) : [only]
+function logsOf({ partitionDir, segment: only }: PartitionSource, from: bigint): LogFile[] {
+  if (partitionDir === undefined) return []
+  const segments =
+    only === undefined ? new Set(partitionDir.logNames.map(offsetOfFileName)) : [only]
   return [...segments].flatMap((segment) => {
     if (segment === undefined || segment < from) return []
-    const path = join(folder.dir, logFileName(segment))
-    return { segment, path, size: unlisted(folder.fs).stat(path)?.size ?? 0 }
+    const path = join(partitionDir.dir, logFileName(segment))
+    return { segment, path, size: unlisted(partitionDir.fs).stat(path)?.size ?? 0 }
   })
 }
 
@@ -129,12 +130,12 @@ const NO_SAMPLE: Sample = { growth: 1, batchBytes: 0 }
  * producer's first batches are smaller than its later ones.
  */
 function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): Sample {
-  const to = Math.min(size, (n + 1) * SAMPLED_BYTES)
-  const from = Math.floor((n * SAMPLED_BYTES + to) / 2)
+  const to = Math.min(size, (n + 1) * BYTES_PER_SAMPLE)
+  const from = Math.floor((n * BYTES_PER_SAMPLE + to) / 2)
   let file: OpenFile | undefined
   try {
     file = fs.open(path, 'read')
-    return sampleAt(file, findStart(file, segment, { from, to, end: size }) ?? 0)
+    return sampleAt(file, findBatchStart(file, segment, { from, to, end: size }) ?? 0)
   } catch (error) {
     // The read itself reports bytes that cannot be read, if it gets there.
     if (error instanceof KafkatsError) return NO_SAMPLE
@@ -153,7 +154,7 @@ function sampleAt(file: OpenFile, start: number): Sample {
     if (!(batch instanceof RecordBatch) || !batch.isValid()) break
     const { length } = batch.payload({ maxDecompressedBytes: MAX_BATCH_BYTES })
     storedBytes += batch.sizeInBytes
-    recordBytes += Math.max(length, batch.sizeInBytes, batch.count * RECORD_BYTES)
+    recordBytes += Math.max(length, batch.sizeInBytes, batch.count * MIN_RECORD_BYTES)
   }
   return count === 0
     ? NO_SAMPLE

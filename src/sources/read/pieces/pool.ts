@@ -7,8 +7,8 @@ import { nodeRequire } from '../../../base/platform/packaged-files.ts'
 import { allowedThreads } from '../../../base/platform/thread-budget.ts'
 import { type TaskList, WorkAhead } from '../../../base/platform/work-ahead.ts'
 import { codecPool } from '../../../records/codec-pool.ts'
-import { type MadePiece, pieceSize } from './cut.ts'
-import type { OrderMessage, Piece, PieceJob, PieceResult, SharedJob } from './job.ts'
+import { type FinishedPiece, pieceSize } from './cut.ts'
+import type { OrderMessage, PartitionPiece, PieceJob, PieceResult, SharedJob } from './job.ts'
 import { usefulWorkers } from './job-size.ts'
 
 /**
@@ -26,10 +26,10 @@ const ORDERS_PER_THREAD = { piece: 3, parquet: 2 } as const
  * The output buffers of closed pools, for reuse. V8 does not count shared memory, and so may
  * collect it only after many more exports.
  */
-const leftMemory: WeakRef<SharedArrayBuffer>[] = []
+const spareMemory: WeakRef<SharedArrayBuffer>[] = []
 
 /** A piece that the workers were asked to process. */
-export interface Order {
+export interface PieceOrder {
   readonly message: OrderMessage
   /**
    * The order's task. Each order is a task list of its own, because the command may cancel its
@@ -63,7 +63,8 @@ export class PiecePool {
   readonly #workers: WorkAhead
   readonly #allMemory: SharedArrayBuffer[] = []
   /** The buffers of released orders. Each is free as soon as no worker is running its task. */
-  readonly #released: { readonly memory: SharedArrayBuffer; readonly task: Order['task'] }[] = []
+  readonly #released: { readonly memory: SharedArrayBuffer; readonly task: PieceOrder['task'] }[] =
+    []
   /**
    * The number of workers that the job could use at the last call of `growFor`, whether or not they
    * were started.
@@ -106,7 +107,7 @@ export class PiecePool {
   }
 
   /** Submits a piece to the workers. The caller must {@link release} the order. */
-  order(job: SharedJob, piece: Piece): Order {
+  order(job: SharedJob, piece: PartitionPiece): PieceOrder {
     const hasOutput = job.kind === 'print' || job.kind === 'export'
     const memory = hasOutput ? this.#freeMemory() : undefined
     const message = { job, piece, pieceBytes: pieceSize.bytes, memory }
@@ -122,7 +123,10 @@ export class PiecePool {
    * read its own. If it still has to wait, it withdraws a second order.
    * @param later the orders of the following pieces
    */
-  resultOf(order: Order, later: readonly Order[]): Promise<PieceResult | undefined> | undefined {
+  resultOf(
+    order: PieceOrder,
+    later: readonly PieceOrder[],
+  ): Promise<PieceResult | undefined> | undefined {
     this.#withdraw(order)
     const keptCount = order.isReleased ? 1 : order.task.hasResult(0) ? 0 : 2
     if (later.filter(({ isReleased }) => isReleased).length < keptCount) {
@@ -132,7 +136,7 @@ export class PiecePool {
     return order.isReleased ? undefined : order.task.take(0)
   }
 
-  release(order: Order): void {
+  release(order: PieceOrder): void {
     if (order.isReleased) return
     order.isReleased = true
     const { task, message } = order
@@ -140,7 +144,7 @@ export class PiecePool {
     if (message.memory !== undefined) this.#released.push({ memory: message.memory, task })
   }
 
-  #withdraw(order: Order): void {
+  #withdraw(order: PieceOrder): void {
     if (order.task.withdraw(0)) this.release(order)
   }
 
@@ -148,7 +152,7 @@ export class PiecePool {
     const index = this.#released.findLastIndex(({ task }) => !task.isRunning)
     const [free] = index < 0 ? [] : this.#released.splice(index, 1)
     if (free !== undefined) return free.memory
-    const memory = leftMemory.pop()?.deref() ?? new SharedArrayBuffer(MAX_OUTPUT_BYTES)
+    const memory = spareMemory.pop()?.deref() ?? new SharedArrayBuffer(MAX_OUTPUT_BYTES)
     this.#allMemory.push(memory)
     return memory
   }
@@ -156,7 +160,7 @@ export class PiecePool {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#workers.close()
-    for (const memory of this.#allMemory.splice(0)) leftMemory.push(new WeakRef(memory))
+    for (const memory of this.#allMemory.splice(0)) spareMemory.push(new WeakRef(memory))
   }
 }
 
@@ -170,10 +174,10 @@ export function endCodecThreads(): void {
 }
 
 /** Returns the event for a worker's result. Its bytes are a view of the order's buffer. */
-export function madePiece(
-  { message: { memory } }: Order,
+export function finishedPieceOf(
+  { message: { memory } }: PieceOrder,
   { outputBytes, records, facts }: PieceResult,
-): MadePiece {
+): FinishedPiece {
   const bytes = memory === undefined ? new Uint8Array() : new Uint8Array(memory, 0, outputBytes)
   return { kind: 'piece', bytes, records, facts }
 }

@@ -4,18 +4,18 @@
  * (sources/read/pieces/pieces.ts).
  */
 import { comparePositions } from '../../scan/walked-range.ts'
-import type { RecordSource } from '../record-source.ts'
-import type { Cut } from './cut.ts'
-import type { Piece, SharedJob } from './job.ts'
+import type { PartitionSource } from '../record-source.ts'
+import type { PieceCut } from './cut.ts'
+import type { PartitionPiece, SharedJob } from './job.ts'
 import type { PlannedPiece } from './plan.ts'
-import type { Order, PiecePool } from './pool.ts'
+import type { PieceOrder, PiecePool } from './pool.ts'
 
 /**
  * After this many useless results in a row, only one piece in {@link PROBE_INTERVAL} is ordered,
  * until a result is useful again.
  */
 const MAX_MISSES = 8
-const TRIAL_INTERVAL = 16
+const PROBE_INTERVAL = 16
 /**
  * The maximum length of the queue, as a multiple of the pool's capacity. Pieces without an order
  * make it longer than that capacity.
@@ -26,7 +26,7 @@ interface Entry {
   readonly piece: PlannedPiece
   /** Whether the piece is worth an order. */
   readonly isWanted: boolean
-  order?: Order | undefined
+  order?: PieceOrder | undefined
 }
 
 /** The piece that the read is in, followed by the next pieces, with their orders. */
@@ -51,8 +51,8 @@ export class PieceQueue {
    * the cut or the scale.
    */
   advance(
-    source: RecordSource,
-    cut: Cut,
+    source: PartitionSource,
+    cut: PieceCut,
     scale: number | undefined,
     plan: () => Iterator<PlannedPiece, void>,
   ): PlannedPiece | undefined {
@@ -82,24 +82,24 @@ export class PieceQueue {
    */
   order(
     job: SharedJob | undefined,
-    pieceOf: (planned: PlannedPiece) => Piece,
+    pieceOf: (planned: PlannedPiece) => PartitionPiece,
     keepsCurrent: boolean,
-  ): { current: Order | undefined; later: Order[] } {
+  ): { current: PieceOrder | undefined; later: PieceOrder[] } {
     const entries = this.#entries
     if (job !== this.#job) for (const entry of entries) this.#release(entry)
     this.#job = job
     if (keepsCurrent && entries[0] !== undefined) this.#release(entries[0])
     const { capacity } = this.#pool
     for (
-      let at = keepsCurrent ? 1 : 0, count = 0;
-      job && count < capacity && at < MAX_LENGTH_FACTOR * capacity;
+      let at = keepsCurrent ? 1 : 0, orderedCount = 0;
+      job && orderedCount < capacity && at < MAX_LENGTH_FACTOR * capacity;
       at++
     ) {
       const entry = entries[at] ?? this.#add()
       if (entry === undefined) break
       if (!entry.isWanted) continue
       entry.order ??= this.#pool.order(job, pieceOf(entry.piece))
-      count++
+      orderedCount++
     }
     return {
       current: entries[0]?.order,
@@ -108,7 +108,7 @@ export class PieceQueue {
   }
 
   /** Records whether a worker's result has saved the command any work. */
-  count(isUseful: boolean): void {
+  recordResult(isUseful: boolean): void {
     this.#missCount = isUseful ? 0 : this.#missCount + 1
   }
 
@@ -121,13 +121,13 @@ export class PieceQueue {
     if (piece === undefined) return undefined
     const isWanted =
       !piece.isSmall &&
-      (this.#missCount < MAX_MISSES || ++this.#plannedCount % TRIAL_INTERVAL === 0)
+      (this.#missCount < MAX_MISSES || ++this.#plannedCount % PROBE_INTERVAL === 0)
     this.#entries.push({ piece, isWanted })
     return this.#entries.at(-1)
   }
 
-  #drop(count: number): void {
-    for (const entry of this.#entries.splice(0, count)) this.#release(entry)
+  #drop(entryCount: number): void {
+    for (const entry of this.#entries.splice(0, entryCount)) this.#release(entry)
   }
 
   #release(entry: Entry): void {

@@ -15,7 +15,7 @@ import {
   type SegmentContext,
 } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
-import { findStart } from '../../scan/walk-start.ts'
+import { findBatchStart } from '../../scan/walk-start.ts'
 import { claimOf } from '../../scan/header-check.ts'
 import { PartitionListing } from '../../scan/partition-listing.ts'
 import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
@@ -26,12 +26,17 @@ import {
   type WalkedFile,
 } from '../../scan/walked-range.ts'
 import { IndexedAborts } from '../../outcomes/indexed-aborts.ts'
-import { RecordPass, type Selection, type SourcePass, type Transactions } from '../record-pass.ts'
-import type { RecordSource } from '../record-source.ts'
+import {
+  ListingPass,
+  type PassSelection,
+  type PartitionPass,
+  type Transactions,
+} from '../record-pass.ts'
+import type { PartitionSource } from '../record-source.ts'
 import { TransactionLookahead } from '../transaction-lookahead.ts'
 import type { TransactionPart } from '../../outcomes/open-transactions.ts'
 import { BatchMarks } from './batch-marks.ts'
-import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
+import { giveUp, MAX_BATCH_BYTES, type PartitionPiece } from './job.ts'
 
 /**
  * Reads pieces of one partition in rising order, with the same `PartitionWalk` and `ListingPass`
@@ -39,7 +44,7 @@ import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
  * file of the directory. Close it, at the latest after an error.
  */
 export class PieceReader {
-  readonly #folder: PartitionPath
+  readonly #partitionDir: PartitionPath
   readonly #listing: PartitionListing
   readonly #context: SegmentContext
   readonly #bases: readonly bigint[]
@@ -51,7 +56,7 @@ export class PieceReader {
    * that ends a log.
    */
   #lookahead: TransactionLookahead | undefined
-  #piece: Piece
+  #piece: PartitionPiece
   #marks: BatchMarks | undefined
   #needsOutcomes = false
   #maxBatchBytes = 0
@@ -68,8 +73,8 @@ export class PieceReader {
     close: () => undefined,
   }
 
-  constructor(folder: PartitionPath, first: Piece) {
-    const { dir } = (this.#folder = folder)
+  constructor(partitionDir: PartitionPath, first: PartitionPiece) {
+    const { dir } = (this.#partitionDir = partitionDir)
     this.#piece = first
     this.#listing = new PartitionListing(diskFileSystem, dir)
     this.#context = readOnlyContext(this.#listing, dir)
@@ -89,10 +94,10 @@ export class PieceReader {
    * Whether a piece lies further on in the same partition, so that this reader's walk can be
    * reused.
    */
-  canContinueWith({ partition, from, startOffset }: Piece): boolean {
+  canContinueWith({ partition, from, startOffset }: PartitionPiece): boolean {
     const { to } = this.#piece
     const isLater = to !== undefined && comparePositions(from, to) >= 0
-    return partition.dir === this.#folder.dir && isLater && startOffset === undefined
+    return partition.dir === this.#partitionDir.dir && isLater && startOffset === undefined
   }
 
   /**
@@ -100,7 +105,7 @@ export class PieceReader {
    * batches that are read.
    * @param keepsAll whether `marks` keeps every batch, as a search needs it
    */
-  read(piece: Piece, keepsAll: boolean): { source: RecordSource; marks: BatchMarks } {
+  read(piece: PartitionPiece, keepsAll: boolean): { source: PartitionSource; marks: BatchMarks } {
     this.#piece = piece
     if (piece.startOffset === undefined) this.#moveTo(piece)
     this.#walk.stopAt(piece.to)
@@ -111,9 +116,9 @@ export class PieceReader {
       filesOf: (first, last) =>
         this.#bases.filter((it) => it >= first && it <= last).map((it) => this.#fileOf(it)),
     }))
-    const source: RecordSource = {
+    const source: PartitionSource = {
       ...piece.partition,
-      folder: this.#folder,
+      partitionDir: this.#partitionDir,
       sizeInBytes: undefined,
       isBeingWritten: () => false,
       open: (selection) => this.#open(selection, marks),
@@ -135,18 +140,18 @@ export class PieceReader {
    * Moves the walk to the first batch of a piece. A piece begins at an arbitrary byte, so that
    * batch has to be searched for.
    */
-  #moveTo({ from: { segment, position: from }, to }: Piece): void {
+  #moveTo({ from: { segment, position: from }, to }: PartitionPiece): void {
     if (!this.#bases.includes(segment)) giveUp()
     if (from === 0) return this.#walk.moveTo({ segment, position: 0 }, segment)
     closeAfter(this.#context.fs.open(this.#pathOf(segment), 'read'), (file) => {
       const end = file.size()
       const range = { from, to: to?.segment === segment ? to.position : end, end }
-      const position = findStart(file, segment, range) ?? giveUp()
+      const position = findBatchStart(file, segment, range) ?? giveUp()
       this.#walk.moveTo({ segment, position }, claimOf(headerAt(file, position)).baseOffset)
     })
   }
 
-  #open(selection: Selection, marks: BatchMarks): SourcePass {
+  #open(selection: PassSelection, marks: BatchMarks): PartitionPass {
     const isCommittedOnly = (selection.isolation ?? 'read_uncommitted') !== 'read_uncommitted'
     this.#needsOutcomes = isCommittedOnly || selection.asksCommitted === true
     this.#maxBatchBytes = selection.maxDecompressedBytes ?? MAX_BATCH_BYTES
@@ -154,13 +159,13 @@ export class PieceReader {
     this.#lookahead =
       selection.isolation === 'default' && this.#piece.isLast
         ? new TransactionLookahead({
-            log: this.#folder,
+            log: this.#partitionDir,
             context: this.#context,
             follow: false,
             startFor: (from) => ({ start: { from, producers: [] } }),
           })
         : undefined
-    const pass = new RecordPass({
+    const pass = new ListingPass({
       walker: this.#walk,
       startOffset: this.#piece.startOffset ?? 0n,
       endOffset: this.#piece.endOffset,
@@ -208,6 +213,6 @@ export class PieceReader {
   }
 
   #pathOf(segment: bigint): string {
-    return join(this.#folder.dir, logFileName(segment))
+    return join(this.#partitionDir.dir, logFileName(segment))
   }
 }

@@ -5,11 +5,11 @@
  * a cut is the event at which it can skip a piece (sources/read/pieces/pieces.ts).
  */
 import { closeAfter } from '../../../base/close-after.ts'
-import type { ReadEvent, SourcePass, SourceSelection } from '../record-pass.ts'
-import { folderSource, type RecordSource } from '../record-source.ts'
-import type { Cut } from './cut.ts'
+import type { ReadEvent, PartitionPass, SourceSelection } from '../record-pass.ts'
+import { partitionDirSource, type PartitionSource } from '../record-source.ts'
+import type { PieceCut } from './cut.ts'
 import type { PieceResult } from './job.ts'
-import { madePiece, type Order, type PiecePool } from './pool.ts'
+import { finishedPieceOf, type PieceOrder, type PiecePool } from './pool.ts'
 
 /**
  * Orders the next partitions from the workers, and hands out their results. A worker reads a
@@ -17,18 +17,22 @@ import { madePiece, type Order, type PiecePool } from './pool.ts'
  * result therefore counts only if a pass that is opened then finds no other records. Close it.
  */
 export class WholePartitions {
-  readonly #sources: readonly RecordSource[]
+  readonly #sources: readonly PartitionSource[]
   readonly #pool: PiecePool
-  readonly #order: (source: RecordSource, selection: SourceSelection, cut: Cut) => Order
+  readonly #order: (
+    source: PartitionSource,
+    selection: SourceSelection,
+    cut: PieceCut,
+  ) => PieceOrder
   /** The open orders, by the index of their source. */
-  readonly #orders = new Map<number, Order>()
+  readonly #orders = new Map<number, PieceOrder>()
   #orderedCount = 0
   #isClosed = false
 
   constructor(
-    sources: readonly RecordSource[],
+    sources: readonly PartitionSource[],
     pool: PiecePool,
-    order: (source: RecordSource, selection: SourceSelection, cut: Cut) => Order,
+    order: (source: PartitionSource, selection: SourceSelection, cut: PieceCut) => PieceOrder,
   ) {
     this.#sources = sources
     this.#pool = pool
@@ -39,7 +43,7 @@ export class WholePartitions {
    * Returns a pass that delivers a worker's result for the source at `index`; undefined if the
    * source has to be opened as usual. All calls must have the same selection.
    */
-  async open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
+  async open(index: number, selection: SourceSelection): Promise<PartitionPass | undefined> {
     this.#orderedCount = Math.max(this.#orderedCount, index)
     while (this.#orderedCount < Math.min(index + this.#pool.capacity, this.#sources.length))
       await this.#orderAhead(this.#orderedCount++, selection)
@@ -64,10 +68,10 @@ export class WholePartitions {
    */
   async #orderAhead(index: number, selection: SourceSelection): Promise<void> {
     const source = this.#sources[index]
-    if (source?.folder === undefined || this.#isClosed) return
-    let pass: SourcePass | undefined
+    if (source?.partitionDir === undefined || this.#isClosed) return
+    let pass: PartitionPass | undefined
     try {
-      pass = await folderSource(source.folder).open({ ...selection, hasCuts: true })
+      pass = await partitionDirSource(source.partitionDir).open({ ...selection, hasCuts: true })
       const cut = await nextAfterNotes(pass, [])
       if (cut?.kind === 'cut') this.#orders.set(index, this.#order(source, selection, cut))
     } catch {
@@ -83,15 +87,15 @@ export class WholePartitions {
  * pass has other records than the worker has read.
  */
 async function eventsWith(
-  pass: SourcePass,
-  order: Order,
+  pass: PartitionPass,
+  order: PieceOrder,
   result: PieceResult,
 ): Promise<ReadEvent[] | undefined> {
   const events: ReadEvent[] = []
   const cut = await nextAfterNotes(pass, events)
   const [range] = result.ranges
   if (cut?.kind !== 'cut' || range === undefined || !cut.skip(range)) return undefined
-  events.push(madePiece(order, result))
+  events.push(finishedPieceOf(order, result))
   return (await nextAfterNotes(pass, events)) === undefined ? events : undefined
 }
 
@@ -100,7 +104,7 @@ async function eventsWith(
  * added to `notes`.
  */
 async function nextAfterNotes(
-  pass: SourcePass,
+  pass: PartitionPass,
   notes: ReadEvent[],
 ): Promise<ReadEvent | undefined> {
   for (;;) {
@@ -110,7 +114,7 @@ async function nextAfterNotes(
   }
 }
 
-function replayed(events: ReadEvent[], isDone: boolean): SourcePass {
+function replayed(events: ReadEvent[], isDone: boolean): PartitionPass {
   const nothing = (): undefined => undefined
   return {
     isDone,

@@ -4,10 +4,14 @@
  * because numbers and times are often stored as strings. docs/reference/conditions.md describes
  * them.
  */
-import { compareDecimals, type Decimal, parseDecimal } from '../../../base/text/decimal-order.ts'
+import {
+  compareDecimals,
+  type ComparableDecimal,
+  parseComparableDecimal,
+} from '../../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
-import type { Comparison, Operand } from './condition-syntax.ts'
+import type { FieldComparison, Operand } from './condition-syntax.ts'
 import type { CurrentType } from '../field-type.ts'
 import { nanosOfCount, parseNanos, type TimeType } from '../time-type.ts'
 
@@ -18,7 +22,7 @@ export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
  * show that it is an id.
  */
 export const NUMERIC_ID = /^(?:\+|-?0\d)/
-export const BOOLEAN = /^(?:true|false)$/i
+export const BOOLEAN_TEXT = /^(?:true|false)$/i
 /**
  * Matches an infinite number. JSON has them as the strings `Infinity` and `-Infinity`, and the CSV
  * of pandas, DuckDB and R as `inf` or `Inf`.
@@ -36,10 +40,10 @@ const DOUBLE_PRINTS_DIGITS = 17
  * An operand with the meanings that it has besides its text. `number` is NaN and `decimal`
  * undefined if it is no number.
  */
-interface Value {
+interface OperandValue {
   readonly text: string
   readonly word: (typeof WORDS)[number] | undefined
-  readonly decimal: Decimal | undefined
+  readonly decimal: ComparableDecimal | undefined
   readonly number: number
   /**
    * Whether the operand is a numeric id, which a string equals only if it has the same characters.
@@ -50,8 +54,8 @@ interface Value {
 /** A function that lowers the letter case with `--ignore-case`, and otherwise changes nothing. */
 type Fold = (text: string) => string
 
-function valueOf({ text, isQuoted }: Operand, fold: Fold): Value {
-  const decimal = isQuoted ? undefined : parseDecimal(text)
+function valueOf({ text, isQuoted }: Operand, fold: Fold): OperandValue {
+  const decimal = isQuoted ? undefined : parseComparableDecimal(text)
   return {
     text: fold(text),
     word: isQuoted ? undefined : WORDS.find((word) => word === text.toLowerCase()),
@@ -70,11 +74,11 @@ export function isOnlyText(operand: Operand): boolean {
   return word === undefined && decimal === undefined
 }
 
-export function isNumber(operand: Operand): boolean {
+export function isNumberOperand(operand: Operand): boolean {
   return valueOf(operand, String).decimal !== undefined
 }
 
-export function operandsOf(comparison: Comparison): readonly Operand[] {
+export function operandsOf(comparison: FieldComparison): readonly Operand[] {
   if ('operand' in comparison) return [comparison.operand]
   return 'operands' in comparison ? comparison.operands : []
 }
@@ -91,7 +95,7 @@ export function isTime({ text }: Operand): boolean {
  * time with operands that are times.
  */
 export function comparisonTest(
-  comparison: Comparison,
+  comparison: FieldComparison,
   field: JsonField,
   ignoreCase: boolean,
   type: CurrentType = () => undefined,
@@ -115,23 +119,23 @@ export function comparisonTest(
  * both are dates, or both are times of day, and otherwise falls back to `asJson`.
  */
 function timestampTest(
-  comparison: Comparison,
+  comparison: FieldComparison,
   field: JsonField,
   asJson: () => boolean,
 ): () => boolean {
   const all = operandsOf(comparison).flatMap(({ text }) => JsonTimestamp.find(text) ?? [])
   const [wanted] = all
   if (wanted === undefined) return asJson
-  const held = new JsonTimestamp(wanted.isTimeOfDay)
+  const actual = new JsonTimestamp(wanted.isTimeOfDay)
   const { kind } = comparison
   if (kind === 'in') {
     const bySeconds = Map.groupBy(
-      all.filter((it) => it.isTimeOfDay === held.isTimeOfDay),
+      all.filter((it) => it.isTimeOfDay === actual.isTimeOfDay),
       (it) => it.seconds,
     )
     return () =>
-      field.readTimestamp(held)
-        ? bySeconds.get(held.seconds)?.some((it) => held.compare(it) === 0) === true
+      field.readTimestamp(actual)
+        ? bySeconds.get(actual.seconds)?.some((it) => actual.compare(it) === 0) === true
         : asJson()
   }
   const ifEarlier = kind === '<' || kind === '<=' || kind === '!='
@@ -139,15 +143,15 @@ function timestampTest(
   const ifEqual = kind === '=' || kind === '<=' || kind === '>='
   return () => {
     if (ifEarlier === ifLater && field.plainlyDiffersFrom(wanted)) return ifEarlier
-    if (!field.readTimestamp(held)) return asJson()
-    const order = held.compare(wanted)
+    if (!field.readTimestamp(actual)) return asJson()
+    const order = actual.compare(wanted)
     return order === 0 ? ifEqual : order < 0 ? ifEarlier : ifLater
   }
 }
 
 /** Returns a test of a time in nanoseconds; undefined if no operand is a time of this kind. */
 function findTimeTest(
-  comparison: Comparison,
+  comparison: FieldComparison,
   kind: TimeType['kind'],
   asJson: () => boolean,
 ): ((nanos: bigint) => boolean) | undefined {
@@ -184,7 +188,11 @@ function findNanos(field: JsonField, time: TimeType): bigint | undefined {
   return whole === undefined ? undefined : BigInt(seconds) * 1_000_000_000n + BigInt(nanos)
 }
 
-function jsonTest(comparison: Comparison, field: JsonField, ignoreCase: boolean): () => boolean {
+function jsonTest(
+  comparison: FieldComparison,
+  field: JsonField,
+  ignoreCase: boolean,
+): () => boolean {
   const fold: Fold = ignoreCase ? (text) => text.toLowerCase() : (text) => text
   if (comparison.kind === 'null') return () => field.kind === 'missing' || field.kind === 'null'
   if (comparison.kind === '~') return () => matches(field, comparison.pattern)
@@ -216,7 +224,7 @@ function jsonTest(comparison: Comparison, field: JsonField, ignoreCase: boolean)
  * those that have its text or its nearest double.
  */
 function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): () => boolean {
-  const candidates = new Map<string | number, Value[]>()
+  const candidates = new Map<string | number, OperandValue[]>()
   for (const operand of operands) {
     const value = valueOf(operand, fold)
     for (const key of new Set([value.text, value.word ?? value.number])) {
@@ -230,11 +238,11 @@ function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): (
   return () => {
     if (field.kind !== 'string') return has(field.kind === 'number' ? field.number() : field.kind)
     const text = fold(field.text())
-    return has(text) || has(Number(text)) || (BOOLEAN.test(text) && has(text.toLowerCase()))
+    return has(text) || has(Number(text)) || (BOOLEAN_TEXT.test(text) && has(text.toLowerCase()))
   }
 }
 
-function equals(field: JsonField, value: Value, fold: Fold): boolean {
+function equals(field: JsonField, value: OperandValue, fold: Fold): boolean {
   if (value.isId && field.kind === 'string') return fold(field.text()) === value.text
   // pandas writes `True` to CSV, and a spreadsheet `TRUE`.
   if (field.kind === 'string' && (value.word === 'true' || value.word === 'false'))
@@ -246,7 +254,7 @@ function equals(field: JsonField, value: Value, fold: Fold): boolean {
  * Returns a negative number, 0 or a positive number if the field is less than, equal to or greater
  * than the value. Returns NaN if they cannot be compared, which makes `<`, `>` and `=` all false.
  */
-function order(field: JsonField, value: Value, fold: Fold): number {
+function order(field: JsonField, value: OperandValue, fold: Fold): number {
   if (field.kind === 'string') return orderOfString(field.text(), value, fold)
   if (field.kind !== 'number' || value.decimal === undefined) return Number.NaN
   const number = field.number()
@@ -256,25 +264,25 @@ function order(field: JsonField, value: Value, fold: Fold): number {
 }
 
 /** Orders two numbers that have the same nearest double. */
-function orderOfDigits(text: string, wanted: Decimal): number {
-  const held = parseDecimal(text) ?? wanted
-  const lengths = [held.digits.length, wanted.digits.length]
+function orderOfDigits(text: string, wanted: ComparableDecimal): number {
+  const actual = parseComparableDecimal(text) ?? wanted
+  const lengths = [actual.digits.length, wanted.digits.length]
   const isSameDouble =
     text.includes('.') &&
     Math.max(...lengths) <= DOUBLE_PRINTS_DIGITS &&
     Math.min(...lengths) <= DOUBLE_KEEPS_DIGITS
-  return isSameDouble ? 0 : compareDecimals(held, wanted)
+  return isSameDouble ? 0 : compareDecimals(actual, wanted)
 }
 
-function orderOfString(held: string, { text, decimal }: Value, fold: Fold): number {
+function orderOfString(actual: string, { text, decimal }: OperandValue, fold: Fold): number {
   if (decimal !== undefined) {
-    const number = parseDecimal(held)
+    const number = parseComparableDecimal(actual)
     if (number !== undefined) return compareDecimals(number, decimal)
-    if (INFINITE.test(held)) return held.startsWith('-') ? -1 : 1
+    if (INFINITE.test(actual)) return actual.startsWith('-') ? -1 : 1
     // A date or a version comes after the number with which it begins, but "n/a" is neither more nor less than a number.
-    if (!DATE_OR_VERSION.test(held)) return Number.NaN
+    if (!DATE_OR_VERSION.test(actual)) return Number.NaN
   }
-  const folded = fold(held)
+  const folded = fold(actual)
   return folded === text ? 0 : folded < text ? -1 : 1
 }
 
@@ -289,6 +297,6 @@ function matches(field: JsonField, pattern: RegExp): boolean {
   if (pattern.test(text)) return true
   if (kind !== 'number') return false
   const shortest = String(field.number())
-  const decimal = pattern.test(shortest) ? parseDecimal(shortest) : undefined
+  const decimal = pattern.test(shortest) ? parseComparableDecimal(shortest) : undefined
   return decimal !== undefined && orderOfDigits(text, decimal) === 0
 }

@@ -4,9 +4,9 @@
  */
 import type { JsonField } from '../../../base/text/json-fields.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
-import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
+import { KIND_CHECK_BYTES, type KindCheck, type KindMismatch } from './condition-kinds.ts'
 import { mismatchCause, mismatchRemedy } from './condition-mismatch.ts'
-import type { Comparison } from './condition-syntax.ts'
+import type { FieldComparison } from './condition-syntax.ts'
 
 export interface RecordPlace {
   readonly offset: bigint
@@ -98,12 +98,12 @@ export class ConditionFindings {
     return (this.#hasAllKinds ||= this.hasAllFields() && this.#checks.every((it) => it.hasFitted))
   }
 
-  mismatches(): Mismatch[] {
+  mismatches(): KindMismatch[] {
     return this.#checks.flatMap((it) => it.findMismatch() ?? [])
   }
 
   /** Whether the field of a comparison has not yet had the kind of each of its operands. */
-  lacksKind(comparison: Comparison): boolean {
+  lacksKind(comparison: FieldComparison): boolean {
     return this.#checks.some((it) => it.comparison === comparison && !it.hasFitted)
   }
 

@@ -3,33 +3,33 @@
  * date for a field of numbers, so that the user can be warned. It only observes the values, and
  * does not change which records are selected.
  */
-import { parseDecimal } from '../../../base/text/decimal-order.ts'
+import { parseComparableDecimal } from '../../../base/text/decimal-order.ts'
 import type { JsonField } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import {
-  BOOLEAN,
+  BOOLEAN_TEXT,
   DATE_OR_VERSION,
   INFINITE,
-  isNumber,
+  isNumberOperand,
   isOnlyText,
   isTime,
   NUMERIC_ID,
   operandsOf,
 } from './comparison.ts'
-import type { Comparison, Operand } from './condition-syntax.ts'
+import type { FieldComparison, Operand } from './condition-syntax.ts'
 import { readingsOf } from './formatted-number.ts'
 import type { CurrentType } from '../field-type.ts'
 import { parseNanos } from '../time-type.ts'
 
 /** The kind of an operand. A `date` may include a time, whereas `time` is a time of day alone. */
-export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
+export type OperandKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
 
 /**
  * The kinds that a field can have, each with its index in {@link KindCheck.seen}. The first four
  * come from a schema. The last three are dates and times in strings that are compared letter by
  * letter, because the operand has another layout.
  */
-const HELD = {
+const FIELD_KIND_INDEXES = {
   date: 2,
   time: 3,
   timestamp: 4,
@@ -43,7 +43,7 @@ const HELD = {
   timestampText: 12,
   timeText: 13,
 } as const
-export type HeldKind = keyof typeof HELD
+export type FieldKind = keyof typeof FIELD_KIND_INDEXES
 
 /**
  * The index in {@link KindCheck.seen} for a field that had the kind of the operand, which ends the
@@ -56,7 +56,7 @@ const FITS = 0
  */
 const FITS_SO_FAR = 1
 const NOTHING_NEW = -1
-export const KIND_CHECK_BYTES = Math.max(...Object.values(HELD)) + 1
+export const KIND_CHECK_BYTES = Math.max(...Object.values(FIELD_KIND_INDEXES)) + 1
 
 const BASE64 = /^[A-Za-z\d+/]+={0,2}$/
 const EQUALS_SIGN = 0x3d
@@ -69,35 +69,35 @@ const NO_VALUE = /^\s*(?:#?n\/?a|null|none|nan|\\N|-)?\s*$/i
 const MAX_EXAMPLE_LENGTH = 200
 
 /** A report that a field was compared with operands of another kind than it has. */
-export interface Mismatch {
-  readonly comparison: Comparison
+export interface KindMismatch {
+  readonly comparison: FieldComparison
   /** The kind of the operands. */
-  readonly kind: ValueKind
+  readonly kind: OperandKind
   /** The operands of the comparison that have the kind `kind`. */
   readonly operands: readonly Operand[]
   /** The kinds that the field had instead. */
-  readonly held: readonly HeldKind[]
+  readonly fieldKinds: readonly FieldKind[]
   /** The beginning of one value of the field for each kind in `fieldKinds`. */
-  readonly examples: Readonly<Partial<Record<HeldKind, string>>>
+  readonly examples: Readonly<Partial<Record<FieldKind, string>>>
   /** Whether other records did have the kind of the operands. */
   readonly isPartial: boolean
 }
 
 /** Returns the kind of an operand; undefined for null, which any field can be. */
-export function kindOfOperand(operand: Operand): ValueKind | undefined {
-  if (isNumber(operand)) return 'number'
+export function kindOfOperand(operand: Operand): OperandKind | undefined {
+  if (isNumberOperand(operand)) return 'number'
   if (!isOnlyText(operand)) return operand.text.toLowerCase() === 'null' ? undefined : 'boolean'
   if (!isTime(operand)) return 'text'
   return parseNanos(operand.text, 'time') === undefined ? 'date' : 'time'
 }
 
 /** Whether a comparison uses `<`, `<=`, `>` or `>=`. */
-export function isOrder({ kind }: Comparison): boolean {
+export function isOrder({ kind }: FieldComparison): boolean {
   return /[<>]/.test(kind)
 }
 
-export function isOtherLayout(held: HeldKind): boolean {
-  return held === 'dateText' || held === 'timestampText' || held === 'timeText'
+export function isOtherLayout(fieldKind: FieldKind): boolean {
+  return fieldKind === 'dateText' || fieldKind === 'timestampText' || fieldKind === 'timeText'
 }
 
 export function isBase64(text: string): boolean {
@@ -109,7 +109,7 @@ export function isBase64(text: string): boolean {
  * schema.
  */
 interface ComparedField {
-  readonly comparison: Comparison
+  readonly comparison: FieldComparison
   readonly field: JsonField
   readonly type: CurrentType
 }
@@ -142,16 +142,16 @@ export class KindCheck {
    * seen. `ConditionFindings` replaces the array by a part of its own.
    */
   seen: Uint8Array = new Uint8Array(KIND_CHECK_BYTES)
-  readonly #subject: Pick<Mismatch, 'comparison' | 'kind' | 'operands'>
-  readonly #kind: ValueKind
+  readonly #subject: Pick<KindMismatch, 'comparison' | 'kind' | 'operands'>
+  readonly #kind: OperandKind
   readonly #field: JsonField
   readonly #type: CurrentType
   readonly #isOrder: boolean
   readonly #fitsString: () => boolean
   readonly #findOtherLayout: () => number | undefined
-  readonly #examples: Partial<Record<HeldKind, string>> = {}
+  readonly #examples: Partial<Record<FieldKind, string>> = {}
 
-  constructor(compared: ComparedField, kind: ValueKind, operands: readonly Operand[]) {
+  constructor(compared: ComparedField, kind: OperandKind, operands: readonly Operand[]) {
     const { comparison } = compared
     this.#subject = { comparison, kind, operands }
     this.#kind = kind
@@ -162,7 +162,7 @@ export class KindCheck {
     this.#findOtherLayout = layoutTest(compared, kind, operands)
   }
 
-  get comparison(): Comparison {
+  get comparison(): FieldComparison {
     return this.#subject.comparison
   }
 
@@ -176,95 +176,100 @@ export class KindCheck {
 
   /** Whether {@link add} would change {@link seen}. */
   isNew(): boolean {
-    const place = this.#place()
-    return place !== NOTHING_NEW && this.seen[place] === 0
+    const index = this.#seenIndex()
+    return index !== NOTHING_NEW && this.seen[index] === 0
   }
 
   /** Takes in the value that was just read. */
   add(): void {
     if (!this.isNew()) return
-    const place = this.#place()
-    this.seen[place] = 1
-    const held = heldKinds().find((it) => HELD[it] === place)
-    if (held !== undefined) this.#examples[held] = this.#field.text().slice(0, MAX_EXAMPLE_LENGTH)
+    const index = this.#seenIndex()
+    this.seen[index] = 1
+    const fieldKind = allFieldKinds().find((it) => FIELD_KIND_INDEXES[it] === index)
+    if (fieldKind !== undefined)
+      this.#examples[fieldKind] = this.#field.text().slice(0, MAX_EXAMPLE_LENGTH)
   }
 
-  findMismatch(): Mismatch | undefined {
+  findMismatch(): KindMismatch | undefined {
     const doubt = this.#kind === 'number' ? 'base64' : 'number'
-    const held = heldKinds().filter(
-      (it) => this.seen[HELD[it]] === 1 && (!this.hasFitted || it === doubt),
+    const fieldKinds = allFieldKinds().filter(
+      (it) => this.seen[FIELD_KIND_INDEXES[it]] === 1 && (!this.hasFitted || it === doubt),
     )
-    if (this.isDone || held.length === 0) return undefined
+    if (this.isDone || fieldKinds.length === 0) return undefined
     const isPartial = this.hasFitted && doubt === 'number'
-    return { ...this.#subject, held, examples: this.#examples, isPartial }
+    return { ...this.#subject, fieldKinds, examples: this.#examples, isPartial }
   }
 
   /**
    * Returns the index in {@link seen} for the value that was just read, or `NOTHING_NEW` if the
    * value shows nothing.
    */
-  #place(): number {
+  #seenIndex(): number {
     const kind = this.#kind
-    const held = this.#field.kind
-    if (held === 'string') {
-      const place = this.#placeOfString()
-      const isFirstText = place === HELD.text && this.seen[place] === 0
-      return isFirstText && NO_VALUE.test(this.#field.text()) ? NOTHING_NEW : place
+    const fieldKind = this.#field.kind
+    if (fieldKind === 'string') {
+      const index = this.#seenIndexOfString()
+      const isFirstText = index === FIELD_KIND_INDEXES.text && this.seen[index] === 0
+      return isFirstText && NO_VALUE.test(this.#field.text()) ? NOTHING_NEW : index
     }
-    if (held === 'missing' || held === 'null') return NOTHING_NEW
-    if (held === 'true' || held === 'false')
-      return kind === 'pattern' || (kind === 'boolean' && !this.#isOrder) ? FITS : HELD.boolean
-    if (held === 'number' && (kind === 'number' || kind === 'pattern')) return FITS
+    if (fieldKind === 'missing' || fieldKind === 'null') return NOTHING_NEW
+    if (fieldKind === 'true' || fieldKind === 'false')
+      return kind === 'pattern' || (kind === 'boolean' && !this.#isOrder)
+        ? FITS
+        : FIELD_KIND_INDEXES.boolean
+    if (fieldKind === 'number' && (kind === 'number' || kind === 'pattern')) return FITS
     const type = this.#type()
     const time = type?.time?.kind
     if (time !== undefined)
-      return kind === (time === 'time' ? 'time' : 'date') ? FITS_SO_FAR : HELD[time]
-    if (held === 'number') return HELD.number
-    return type?.needsDebezium ? HELD.decimal : HELD.nested
+      return kind === (time === 'time' ? 'time' : 'date') ? FITS_SO_FAR : FIELD_KIND_INDEXES[time]
+    if (fieldKind === 'number') return FIELD_KIND_INDEXES.number
+    return type?.needsDebezium ? FIELD_KIND_INDEXES.decimal : FIELD_KIND_INDEXES.nested
   }
 
-  #placeOfString(): number {
+  #seenIndexOfString(): number {
     const { seen } = this
     const kind = this.#kind
     if (kind === 'date' || kind === 'time') {
       if (seen[FITS_SO_FAR] === 1) return FITS_SO_FAR
-      if (!this.#fitsString()) return HELD.text
+      if (!this.#fitsString()) return FIELD_KIND_INDEXES.text
       // With a schema, the string is compared as a time.
       return this.#type()?.time === undefined
         ? (this.#findOtherLayout() ?? FITS_SO_FAR)
         : FITS_SO_FAR
     }
     if (kind === 'text' && this.#isOrder) return this.#findOtherLayout() ?? FITS
-    if (kind !== 'number') return this.#fitsString() ? FITS : HELD.text
+    if (kind !== 'number') return this.#fitsString() ? FITS : FIELD_KIND_INDEXES.text
     const field = this.#field
     if (field.byteAt(-2) === EQUALS_SIGN)
-      return seen[HELD.base64] === 1 || isBase64(field.text()) ? HELD.base64 : HELD.text
+      return seen[FIELD_KIND_INDEXES.base64] === 1 || isBase64(field.text())
+        ? FIELD_KIND_INDEXES.base64
+        : FIELD_KIND_INDEXES.text
     // Ids of eight digits all look like base64, and a closer look at each would slow their search.
-    if (seen[FITS_SO_FAR] === 1 && seen[HELD.base64] === 0) return NOTHING_NEW
-    if (!this.#fitsString()) return HELD.text
+    if (seen[FITS_SO_FAR] === 1 && seen[FIELD_KIND_INDEXES.base64] === 0) return NOTHING_NEW
+    if (!this.#fitsString()) return FIELD_KIND_INDEXES.text
     return isBase64(field.text()) ? FITS_SO_FAR : FITS
   }
 }
 
-function heldKinds(): HeldKind[] {
-  return Object.keys(HELD) as HeldKind[]
+function allFieldKinds(): FieldKind[] {
+  return Object.keys(FIELD_KIND_INDEXES) as FieldKind[]
 }
 
 /** Returns a test of whether the string in the field stands for a value of this kind. */
 function stringTest(
   { comparison, field }: ComparedField,
-  kind: ValueKind,
+  kind: OperandKind,
   operands: readonly Operand[],
 ): () => boolean {
   const texts = operands.map(({ text }) => text)
   const [first = ''] = texts
   const isOrdered = isOrder(comparison)
-  if (kind === 'boolean') return () => BOOLEAN.test(field.text())
+  if (kind === 'boolean') return () => BOOLEAN_TEXT.test(field.text())
   if (kind === 'number' && (isOrdered || !texts.some((it) => NUMERIC_ID.test(it)))) {
     return () => {
       const text = field.text()
       return (
-        parseDecimal(text) !== undefined ||
+        parseComparableDecimal(text) !== undefined ||
         INFINITE.test(text) ||
         VERSION.test(text) ||
         readingsOf(text).length > 0 ||
@@ -286,7 +291,7 @@ function stringTest(
  */
 function layoutTest(
   { comparison, field }: ComparedField,
-  kind: ValueKind,
+  kind: OperandKind,
   operands: readonly Operand[],
 ): () => number | undefined {
   const wanted = [...new Set(operands.map(({ text }) => layoutOf(text)))]
@@ -294,18 +299,18 @@ function layoutTest(
   const time = new JsonTimestamp(kind === 'time')
   // For `<` and `>`, `stringTest` has already found that the string begins with the year or the
   // hour.
-  const ofKind = kind === 'date' ? HELD.dateText : HELD.timeText
+  const ofKind = kind === 'date' ? FIELD_KIND_INDEXES.dateText : FIELD_KIND_INDEXES.timeText
   const otherwise = kind !== 'text' && isOrder(comparison) ? ofKind : undefined
   return () => {
     if (times.length > 0 && field.readTimestamp(time)) return undefined
     const text = field.text()
-    const held = layoutOf(text)
-    const fits = (it: string): boolean => held.startsWith(it) || it.startsWith(held)
+    const layout = layoutOf(text)
+    const fits = (it: string): boolean => layout.startsWith(it) || it.startsWith(layout)
     // Infinity sorts correctly with every date.
-    if (wanted.some(fits) || [held, ...wanted].some((it) => INFINITY.test(it))) return undefined
-    if (parseNanos(text, 'time') !== undefined) return HELD.timeText
+    if (wanted.some(fits) || [layout, ...wanted].some((it) => INFINITY.test(it))) return undefined
+    if (parseNanos(text, 'time') !== undefined) return FIELD_KIND_INDEXES.timeText
     if (parseNanos(text, 'timestamp') === undefined) return otherwise
-    return /[:T]/i.test(text) ? HELD.timestampText : HELD.dateText
+    return /[:T]/i.test(text) ? FIELD_KIND_INDEXES.timestampText : FIELD_KIND_INDEXES.dateText
   }
 }
 

@@ -2,20 +2,20 @@
  * Words the messages for a comparison of `--where` whose operand is of another kind than its field
  * (sources/read/where/condition-kinds.ts): the cause, and the remedy.
  */
-import { parseDecimal } from '../../../base/text/decimal-order.ts'
+import { parseComparableDecimal } from '../../../base/text/decimal-order.ts'
 import {
-  type HeldKind,
+  type FieldKind,
   isBase64,
   isOrder,
   isOtherLayout,
   kindOfOperand,
-  type Mismatch,
-  type ValueKind,
+  type KindMismatch,
+  type OperandKind,
 } from './condition-kinds.ts'
 import { nestedRemedy } from './condition-terms.ts'
 import type { Operand } from './condition-syntax.ts'
 
-const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
+const KIND_NAMES: Readonly<Record<FieldKind | OperandKind, string>> = {
   boolean: 'true or false',
   number: 'a number',
   text: 'a text',
@@ -30,7 +30,7 @@ const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
   timestampText: 'a timestamp',
   timeText: 'a time of day',
 }
-const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
+const TIME_EXAMPLES: Readonly<Partial<Record<FieldKind, string>>> = {
   date: '2026-01-31',
   time: '13:05:00',
   timestamp: '2026-01-31 13:05:00',
@@ -42,59 +42,63 @@ const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
 const WORD = /^[B-Za-z][a-z]+$/
 /** Matches Debezium's decimal with a variable scale. */
 const VARIABLE_DECIMAL = /^\{\s*"scale"\s*:\s*-?\d+\s*,\s*"value"\s*:\s*"/
-const MAX_SHOWN_LENGTH = 40
+const MAX_EXCERPT_LENGTH = 40
 /** Each boolean with the number that may stand for it. */
-const PAIRS = [
+const BOOLEAN_NUMBERS = [
   ['true', '1'],
   ['false', '0'],
 ]
 
 /** Returns the sentence that says what the field is compared with, and what it contains instead. */
-export function mismatchCause(mismatch: Mismatch): string {
-  const { comparison, kind, held, isPartial } = mismatch
+export function mismatchCause(mismatch: KindMismatch): string {
+  const { comparison, kind, fieldKinds, isPartial } = mismatch
   const path = comparison.path.text
-  if (kind === 'boolean' && held.includes('boolean'))
+  if (kind === 'boolean' && fieldKinds.includes('boolean'))
     return `${path} is true or false, and those have no order`
-  const names = new Set(held.map((it) => NAMES[it] + exampleText(it, mismatch)))
+  const names = new Set(fieldKinds.map((it) => KIND_NAMES[it] + exampleText(it, mismatch)))
   const where = isPartial ? 'some' : 'the'
   // The field and the operand may both be dates, so the message has to mention the layout.
-  const isLayout = kind !== 'text' && held.some(isOtherLayout)
-  const value = isLayout ? `${NAMES[kind]} of another layout, letter by letter` : NAMES[kind]
+  const isLayout = kind !== 'text' && fieldKinds.some(isOtherLayout)
+  const value = isLayout
+    ? `${KIND_NAMES[kind]} of another layout, letter by letter`
+    : KIND_NAMES[kind]
   return `${path} is compared with ${value}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
 }
 
-function exampleText(held: HeldKind, { examples }: Mismatch): string {
-  const isText = held === 'text' || held === 'base64'
-  const example = isText ? (examples.base64 ?? examples.text) : examples[held]
-  if (example === undefined || !(isText || held === 'number')) return ''
-  const shown =
-    example.length > MAX_SHOWN_LENGTH ? `${example.slice(0, MAX_SHOWN_LENGTH)}…` : example
-  return ` such as ${isText ? JSON.stringify(shown) : shown}`
+function exampleText(fieldKind: FieldKind, { examples }: KindMismatch): string {
+  const isText = fieldKind === 'text' || fieldKind === 'base64'
+  const example = isText ? (examples.base64 ?? examples.text) : examples[fieldKind]
+  if (example === undefined || !(isText || fieldKind === 'number')) return ''
+  const excerpt =
+    example.length > MAX_EXCERPT_LENGTH ? `${example.slice(0, MAX_EXCERPT_LENGTH)}…` : example
+  return ` such as ${isText ? JSON.stringify(excerpt) : excerpt}`
 }
 
 /** Returns the advice on what to write instead; undefined if that is not known. */
-export function mismatchRemedy(mismatch: Mismatch): string | undefined {
-  const { comparison, kind, held, operands } = mismatch
-  if (kind === 'boolean' && held.includes('boolean')) return 'compare it with = or !='
-  if (held.includes('decimal'))
+export function mismatchRemedy(mismatch: KindMismatch): string | undefined {
+  const { comparison, kind, fieldKinds, operands } = mismatch
+  if (kind === 'boolean' && fieldKinds.includes('boolean')) return 'compare it with = or !='
+  if (fieldKinds.includes('decimal'))
     return '--value-decoder debezium reads its scale and bytes as a number'
   if (kind === 'number' && mayBeDecimal(mismatch))
     return "if that is a decimal of Kafka Connect, it needs its schema and --value-decoder debezium, or the connector's decimal.handling.mode=string"
-  if (held.includes('nested')) return nestedRemedy(comparison.path.text)
-  const [time] = held.flatMap(
+  if (fieldKinds.includes('nested')) return nestedRemedy(comparison.path.text)
+  const [time] = fieldKinds.flatMap(
     (it) => (isOtherLayout(it) ? mismatch.examples[it] : TIME_EXAMPLES[it]) ?? [],
   )
   if (time !== undefined) return `write one such as '${time}'`
-  if (held.includes('number') && (kind === 'date' || kind === 'time'))
+  if (fieldKinds.includes('number') && (kind === 'date' || kind === 'time'))
     return 'no schema gives its unit, so compare it with a number'
   const [meant] = operands.flatMap((it) => findCounterpart(it, mismatch) ?? [])
   return meant && `compare it with ${meant}${kind === 'text' ? ', without quotes' : ''}`
 }
 
 /** Whether the field looks like a decimal of Kafka Connect, which is base64 without its schema. */
-function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch): boolean {
+function mayBeDecimal({ fieldKinds, examples: { text = '', nested = '' } }: KindMismatch): boolean {
   return (
-    held.includes('base64') || (isBase64(text) && !WORD.test(text)) || VARIABLE_DECIMAL.test(nested)
+    fieldKinds.includes('base64') ||
+    (isBase64(text) && !WORD.test(text)) ||
+    VARIABLE_DECIMAL.test(nested)
   )
 }
 
@@ -104,15 +108,18 @@ function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch):
  */
 export function findCounterpart(
   { text }: Operand,
-  { comparison, kind, held, examples }: Mismatch,
+  { comparison, kind, fieldKinds, examples }: KindMismatch,
 ): string | undefined {
-  const kindOf = (it: string): ValueKind | undefined => kindOfOperand({ text: it, isQuoted: false })
+  const kindOf = (it: string): OperandKind | undefined =>
+    kindOfOperand({ text: it, isQuoted: false })
   // A string also counts as the kind that it spells, such as a number for "5".
-  const kinds = [...held, kindOf(examples.text ?? '')].filter(
+  const kinds = [...fieldKinds, kindOf(examples.text ?? '')].filter(
     (it) => it === 'number' || it === 'boolean',
   )
-  const pair = isOrder(comparison) ? undefined : PAIRS.find((it) => it.includes(text.toLowerCase()))
-  return (pair ?? (parseDecimal(text) ? [text.trim()] : [])).find(
+  const pair = isOrder(comparison)
+    ? undefined
+    : BOOLEAN_NUMBERS.find((it) => it.includes(text.toLowerCase()))
+  return (pair ?? (parseComparableDecimal(text) ? [text.trim()] : [])).find(
     (it) => kindOf(it) !== kind && kinds.some((each) => each === kindOf(it)),
   )
 }

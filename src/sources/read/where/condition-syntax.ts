@@ -16,13 +16,13 @@ import { type MatchOptions, parsePattern } from '../pattern.ts'
 type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
 
 /** A range of characters in the text of a condition. The end is exclusive. */
-export interface Span {
+export interface TextSpan {
   readonly start: number
   readonly end: number
 }
 
 /** A part of a condition, as it was written. */
-interface Written extends Span {
+interface Written extends TextSpan {
   readonly text: string
 }
 
@@ -49,7 +49,7 @@ export interface Operand {
   readonly asPath?: readonly string[] | undefined
 }
 
-export type Comparison = { readonly path: Path } & (
+export type FieldComparison = { readonly path: Path } & (
   | { readonly kind: Exclude<Operator, '~'>; readonly operand: Operand }
   | { readonly kind: '~'; readonly pattern: RegExp; readonly written?: Operand['written'] }
   | { readonly kind: 'in'; readonly operands: readonly Operand[] }
@@ -57,12 +57,12 @@ export type Comparison = { readonly path: Path } & (
 )
 
 export type Expression =
-  | Comparison
+  | FieldComparison
   | { readonly kind: 'not'; readonly part: Expression }
   | { readonly kind: 'and' | 'or'; readonly parts: readonly Expression[] }
 
 /** A parsed condition, which can be sent to a thread. */
-export interface Condition {
+export interface WhereCondition {
   /** The condition as it was written; absent if kafkats has built it itself. */
   readonly text?: string
   readonly expression: Expression
@@ -72,7 +72,7 @@ export interface Condition {
    * for one text. Only the records can show that `place = Portland, OR` is no mistake: if none of
    * them meets `proof`, then `error` is thrown.
    */
-  readonly doubt?: { readonly proof: Comparison; readonly error: InvalidArgumentError }
+  readonly doubt?: { readonly proof: FieldComparison; readonly error: InvalidArgumentError }
 }
 
 const MAX_DEPTH = 100
@@ -149,7 +149,7 @@ const GENERAL_HINT = `write PATH OP VALUE with one of = != < <= > >= ~, and join
  * Parses a condition. Throws InvalidArgumentError that names the cause, unless the decision is left
  * to the records through {@link WhereCondition.doubt}.
  */
-export function parseCondition(text: string, options: MatchOptions = {}): Condition {
+export function parseCondition(text: string, options: MatchOptions = {}): WhereCondition {
   const { ignoreCase = false } = options
   try {
     return { text: text.trim(), expression: new ConditionParser(text, options).parse(), ignoreCase }
@@ -157,12 +157,13 @@ export function parseCondition(text: string, options: MatchOptions = {}): Condit
     if (!(error instanceof InvalidArgumentError)) throw error
     const expression = asOneComparison(text, options)
     if (expression === undefined) throw error
-    const proof: Comparison = 'operand' in expression ? { ...expression, kind: '=' } : expression
+    const proof: FieldComparison =
+      'operand' in expression ? { ...expression, kind: '=' } : expression
     return { text: text.trim(), expression, ignoreCase, doubt: { proof, error } }
   }
 }
 
-function asOneComparison(text: string, options: MatchOptions): Comparison | undefined {
+function asOneComparison(text: string, options: MatchOptions): FieldComparison | undefined {
   try {
     return new ConditionParser(text, options).parseAsOne()
   } catch (error) {
@@ -186,7 +187,7 @@ class ConditionParser {
    * Parses the text as a single comparison, whose value is all that follows the first operator.
    * Returns undefined if that is not possible.
    */
-  parseAsOne(): Comparison | undefined {
+  parseAsOne(): FieldComparison | undefined {
     const path = this.#path()
     const [, written, text = ''] = this.#take(TOKENS.firstOperator) ?? []
     if (written === undefined || text === '') return undefined
@@ -237,7 +238,7 @@ class ConditionParser {
     return this.#compared(path, operator, this.#quoted(TOKENS.quoted) ?? this.#bareValue(operator))
   }
 
-  #compared(path: Path, kind: Operator, operand: Operand): Comparison {
+  #compared(path: Path, kind: Operator, operand: Operand): FieldComparison {
     if (kind !== '~') return { kind, path, operand }
     const { text, written } = operand
     return { kind, path, pattern: parsePattern(text, this.#options), written }

@@ -3,7 +3,7 @@
  * that look for mistakes in them, and for `erase`. A term is one comparison in its place in the
  * whole condition.
  */
-import type { Comparison, Expression } from './condition-syntax.ts'
+import type { FieldComparison, Expression } from './condition-syntax.ts'
 
 /** The expression that is true for every value that is JSON. */
 export const ALWAYS: Expression = { kind: 'and', parts: [] }
@@ -11,7 +11,7 @@ export const NEVER: Expression = { kind: 'or', parts: [] }
 
 /** A comparison with its role in the whole condition. */
 export interface Term {
-  readonly comparison: Comparison
+  readonly comparison: FieldComparison
   /** Whether the comparison stands under an odd number of NOTs. */
   readonly isNegated: boolean
   /** Whether the whole condition is false if this term is. */
@@ -57,7 +57,7 @@ export function selectsAbsence({ comparison: { kind }, isNegated }: Term): boole
   return isNegated !== (kind === 'null' || kind === '!=')
 }
 
-export function isAboutNull(comparison: Comparison): boolean {
+export function isAboutNull(comparison: FieldComparison): boolean {
   if (!('operand' in comparison)) return comparison.kind === 'null'
   return !comparison.operand.isQuoted && comparison.operand.text.toLowerCase() === 'null'
 }
@@ -71,7 +71,7 @@ export function isEquality({ comparison: { kind }, isNegated }: Term): boolean {
 }
 
 /** Returns the comparison that is true if the field equals one of this comparison's operands. */
-export function equalityOf(comparison: Comparison): Comparison {
+export function equalityOf(comparison: FieldComparison): FieldComparison {
   return 'operand' in comparison ? { ...comparison, kind: '=' } : comparison
 }
 

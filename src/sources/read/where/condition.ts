@@ -7,10 +7,10 @@
 import { JsonField } from '../../../base/text/json-fields.ts'
 import type { ByteWindow } from '../../../base/text/json-loop.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { comparisonTest, isNumber, isOnlyText, isTime, operandsOf } from './comparison.ts'
+import { comparisonTest, isNumberOperand, isOnlyText, isTime, operandsOf } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
 import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
-import type { Condition, Expression } from './condition-syntax.ts'
+import type { WhereCondition, Expression } from './condition-syntax.ts'
 import { findNumberString, formattedNumberTest } from './formatted-number.ts'
 import { WrongRecordsError } from '../wrong-records-error.ts'
 import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
@@ -46,7 +46,7 @@ export class ConditionTest {
   /** The fields that some record should have, with their paths as they were written. */
   readonly #fields = new Map<JsonField, string>()
   readonly #checks: KindCheck[] = []
-  readonly #holds: () => boolean
+  readonly #test: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
   /** Whether the whole value is compared with a number, as in `$ > 10`. */
   #comparesWhole = false
@@ -62,8 +62,8 @@ export class ConditionTest {
   readonly #currentType: CurrentType = () => this.#type
 
   /** @param known the {@link ConditionFindings.known} of the same conditions in another thread */
-  constructor(conditions: readonly Condition[], known?: Uint8Array) {
-    this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it)))
+  constructor(conditions: readonly WhereCondition[], known?: Uint8Array) {
+    this.#test = allOf(conditions.map((it) => this.#compile(it.expression, it)))
     const parts = conditions.filter((it) => !it.ignoreCase).map((it) => it.expression)
     this.#hasTexts = textSearch({ kind: 'and', parts })
     this.findings = new ConditionFindings(this.#fields, this.#checks, known)
@@ -79,9 +79,9 @@ export class ConditionTest {
     if (this.#lacksTexts(window.bytes, start, end)) return false
     if (!this.#root.readIn(window, start, end) && !this.#readNumber(window.bytes, start, end))
       return this.findings.isNewUnparsed(start < end ? window.bytes[start] : undefined)
-    const holds = this.#judge()
-    this.#hasMatch = holds === true
-    return holds !== false || this.findings.isNew()
+    const result = this.#judge()
+    this.#hasMatch = result === true
+    return result !== false || this.findings.isNew()
   }
 
   /**
@@ -96,7 +96,7 @@ export class ConditionTest {
    * Returns whether a value meets all conditions, and adds the value to the findings.
    * @throws WrongRecordsError if the answer depends on how a formatted number is read
    */
-  holds(value: Buffer, place: RecordPlace, type?: FieldType): boolean {
+  evaluate(value: Buffer, place: RecordPlace, type?: FieldType): boolean {
     this.#type = type
     if (this.#lacksTexts(value, 0, value.length)) return false
     const json = this.#read(value) ? value : this.#readNumber(value, 0, value.length)
@@ -105,12 +105,12 @@ export class ConditionTest {
       return false
     }
     this.findings.add(json)
-    const holds = this.#judge()
-    if (typeof holds === 'boolean') return holds
+    const result = this.#judge()
+    if (typeof result === 'boolean') return result
     const { offset, partition = 'the log' } = place
     throw new WrongRecordsError(
-      `--where cannot compare ${holds.path} at offset ${offset} of ${partition}, because ${JSON.stringify(holds.field.text())} is no plain number`,
-      { hint: `~ matches such texts as they are written, and ?${holds.path} passes over them` },
+      `--where cannot compare ${result.path} at offset ${offset} of ${partition}, because ${JSON.stringify(result.field.text())} is no plain number`,
+      { hint: `~ matches such texts as they are written, and ?${result.path} passes over them` },
     )
   }
 
@@ -121,11 +121,11 @@ export class ConditionTest {
   #judge(): boolean | Doubt {
     this.#doubt = undefined
     this.#selectsInDoubt = true
-    if (!this.#holds()) return false
+    if (!this.#test()) return false
     // `#test` may have set the field, which the compiler cannot know.
     const doubt = this.#doubt as Doubt | undefined
     this.#selectsInDoubt = false
-    return doubt === undefined || this.#holds() || doubt
+    return doubt === undefined || this.#test() || doubt
   }
 
   #read(bytes: Buffer): boolean {
@@ -156,14 +156,14 @@ export class ConditionTest {
     return !this.#hasTexts(value) && !value.includes(BACKSLASH)
   }
 
-  #compile(expression: Expression, condition: Condition, isNegated = false): () => boolean {
+  #compile(expression: Expression, condition: WhereCondition, isNegated = false): () => boolean {
     if ('path' in expression) {
       const field = this.#root.fieldAt(expression.path.names)
       if (!expression.path.isOptional) this.#fields.set(field, expression.path.text)
       const type = typeAt(this.#currentType, expression.path.names)
       this.#checks.push(...kindChecksOf({ comparison: expression, field, type }))
       const test = comparisonTest(expression, field, condition.ignoreCase, type)
-      if (!operandsOf(expression).some(isNumber)) return test
+      if (!operandsOf(expression).some(isNumberOperand)) return test
       this.#comparesWhole ||= field === this.#root
       const onDoubt = (): boolean => {
         this.#doubt = { path: expression.path.text, field }

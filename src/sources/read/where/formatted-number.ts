@@ -4,11 +4,11 @@
  * separator is the decimal point. Such a string is never converted. Its possible readings only show
  * whether skipping it could give a wrong answer, in which case the read is refused.
  */
-import { parseDecimal } from '../../../base/text/decimal-order.ts'
+import { parseComparableDecimal } from '../../../base/text/decimal-order.ts'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { QUOTE } from '../../../base/text/json-scan.ts'
 import { comparisonTest, INFINITE } from './comparison.ts'
-import type { Comparison } from './condition-syntax.ts'
+import type { FieldComparison } from './condition-syntax.ts'
 
 /** Matches the digits and separators of a number, with the text before and after them. */
 const FORMATTED = /^(\D{0,16}?)((?:(?<!\p{L})[.,])?\d(?:[\d.,_'’\s]{0,60}\d)?)(\D{0,24})$/u
@@ -55,7 +55,7 @@ let currencies: ReadonlySet<string> | undefined
 export function readingsOf(text: string): string[] {
   const [, before = '', number, after = ''] = FORMATTED.exec(withAsciiDigits(text)) ?? []
   if (number === undefined || !isBeforeAmount(before)) return []
-  if (VERSION.test(number) || parseDecimal(text) !== undefined) return []
+  if (VERSION.test(number) || parseComparableDecimal(text) !== undefined) return []
   const [, gap, unit, minus] = AFTER.exec(after) ?? []
   if (unit === undefined || (unit !== '' && NO_UNIT.test(unit))) return []
   if (gap === '' && ID.test(number + unit) && !SHORT_UNIT.test(unit) && !isCurrency(unit)) return []
@@ -72,7 +72,7 @@ export function findNumberString(bytes: Buffer, start: number, end: number): Buf
   if (end - start > MAX_NUMBER_BYTES) return undefined
   const text = bytes.toString('utf8', start, end)
   const isNumber =
-    parseDecimal(text) !== undefined || INFINITE.test(text) || readingsOf(text).length > 0
+    parseComparableDecimal(text) !== undefined || INFINITE.test(text) || readingsOf(text).length > 0
   return isNumber ? Buffer.from(JSON.stringify(text)) : undefined
 }
 
@@ -123,7 +123,7 @@ function symbolOf(currency: string): string {
  * another result
  */
 export function formattedNumberTest(
-  comparison: Comparison,
+  comparison: FieldComparison,
   field: JsonField,
   test: () => boolean,
   onDoubt: (() => boolean) | undefined,

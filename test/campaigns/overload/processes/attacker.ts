@@ -10,7 +10,7 @@ export interface ScenarioEnd {
   readonly hasFailed: boolean
 }
 
-const [catalogue = '', wanted, root = ''] = process.argv.slice(2)
+const [catalogue = '', wanted, logDir = ''] = process.argv.slice(2)
 const { SCENARIOS } = (await import(catalogue)) as { readonly SCENARIOS: readonly Scenario[] }
 const scenario = SCENARIOS.find(({ name }) => name === wanted)
 if (scenario === undefined) throw new Error(`there is no scenario ${wanted}`)
@@ -25,7 +25,7 @@ for (const thread of process.argv.includes('--low-priority')
   : []) {
   setPriority(Number(thread), priority)
 }
-const end = await scenario.run(port, root, httpPort).then(
+const end = await scenario.run(port, logDir, httpPort).then(
   (outcome) => ({ outcome, hasFailed: false }),
   (error: unknown) => ({ outcome: messageOf(error), hasFailed: true }),
 )

@@ -187,7 +187,7 @@ function sliceBytes(data: FetchData): Buffer {
 }
 
 /** Every file of a directory with its bytes in hexadecimal digits. */
-export function folderContents(dir: string): Record<string, string> {
+export function dirContents(dir: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir)
       .sort()

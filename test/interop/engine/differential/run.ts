@@ -6,7 +6,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../../../src/records
 import { COMPRESSION_TYPES } from '../../../../src/records/compression.ts'
 import { incrementSequence } from '../../../../src/records/sequences.ts'
 import type { KafkaOracle, OracleAnswer, OracleCommand } from '../../../support/kafka/oracle.ts'
-import { Engine, folderContents, HAS_TRANSACTION_VERSION } from './engine.ts'
+import { Engine, dirContents, HAS_TRANSACTION_VERSION } from './engine.ts'
 import type { Operation } from './operation.ts'
 
 const START_MS = 1_767_225_600_000n
@@ -67,8 +67,8 @@ export class DifferentialRun {
 
   async #close(): Promise<void> {
     await this.#both({ cmd: 'close' })
-    const kafka = folderContents(this.#kafkaDir)
-    const own = folderContents(this.#ownDir)
+    const kafka = dirContents(this.#kafkaDir)
+    const own = dirContents(this.#ownDir)
     if (this.#comparesRecords) {
       for (const name of Object.keys(own).filter((file) => file.endsWith('.log'))) {
         await this.#compareRecords(name)

@@ -19,7 +19,7 @@ test.each([
   )
   const estimates = Array.from({ length: pieces }, (_, index) => {
     now += index === 0 ? 300 : ms
-    return size.after({ sizeInBytes: (8 * MIB) / growth, recordBytes: 8 * MIB })
+    return size.addFinished({ sizeInBytes: (8 * MIB) / growth, recordBytes: 8 * MIB })
   })
   expect(usefulWorkers(Math.max(...estimates))).toBe(workers)
 })

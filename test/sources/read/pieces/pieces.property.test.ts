@@ -15,7 +15,7 @@ import { DAMAGES, FIXTURES, PARTITIONS } from '../../../support/fixtures.ts'
 import { mixedLog } from '../../../support/folders/mixed-log.ts'
 import { FIRST_TIME } from '../../../support/folders/numbered-log.ts'
 import { ownKeySuffix, seededTopic } from '../../../support/folders/seeded-topic.ts'
-import { temporaryFolder } from '../../../support/folders/temporary.ts'
+import { temporaryDir } from '../../../support/folders/temporary.ts'
 import { EXHAUSTIVE, part, partOfRow, SEED } from '../../../support/part.ts'
 import { type PieceMode, withPieces } from '../../../support/pieces.ts'
 import { runLine } from '../../../support/readers.ts'
@@ -60,7 +60,7 @@ const SELECTIONS = [
 /** Starting the workers takes most of the time of a test that has them. */
 const THREADS = EXHAUSTIVE ? 4 : 2
 
-const out = temporaryFolder()
+const out = temporaryDir()
 
 async function run(line: string) {
   const { stdout, stderr, exitStatus } = await runLine(
@@ -119,8 +119,8 @@ test('logs with gaps, transactions and damage give the same in pieces', async ()
       lines,
       async (seed, harmCount, bytes, all) => {
         const hasOwnKeys = all.some(isTable)
-        const root = shellQuoted(seededTopic(seed, { harmCount, hasOwnKeys }))
-        for (const line of all) await expectSame(`${line} ${root}`, bytes)
+        const logDir = shellQuoted(seededTopic(seed, { harmCount, hasOwnKeys }))
+        for (const line of all) await expectSame(`${line} ${logDir}`, bytes)
       },
     ),
     { numRuns: EXHAUSTIVE ? 120 : 2, endOnFailure: true },
@@ -134,7 +134,7 @@ test('so do logs whose damage the checksums hide', async () => {
       anyLine,
       fc.integer({ min: 300, max: 2500 }),
       async (write, line, bytes) => {
-        const dir = join(temporaryFolder(), 't-0')
+        const dir = join(temporaryDir(), 't-0')
         write(dir)
         await expectSame(`${line} ${shellQuoted(dir)}`, bytes)
       },
@@ -144,7 +144,7 @@ test('so do logs whose damage the checksums hide', async () => {
 })
 
 test("so do Kafka's own logs", async () => {
-  const dirs = [...PARTITIONS.map(({ folder }) => folder), ...DAMAGES.map(({ before }) => before)]
+  const dirs = [...PARTITIONS.map(({ folder: dir }) => dir), ...DAMAGES.map(({ before }) => before)]
   await fc.assert(
     fc.property(
       fc.constantFrom(...dirs),
@@ -175,7 +175,7 @@ test.each([
   'read --key k7 --value-decoder MODULE',
   'export --key k7 -o OUT.parquet',
 ])('%s leaves most of a healthy log to the pieces', async (line) => {
-  const module = join(temporaryFolder(), 'decoder.mjs')
+  const module = join(temporaryDir(), 'decoder.mjs')
   writeFileSync(module, 'export default (bytes) => bytes.length')
   const { passedBytes } = await expectSame(
     `${line.replace('MODULE', shellQuoted(module))} ${healthyFor(line)}`,
@@ -198,8 +198,8 @@ test.each([
 test.each(part(['-o OUT.csv.gz', '--format csv'], 2))(
   'a field after the sample gets its column with %s',
   async (output) => {
-    const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
-    const line = `export ${output} --value-as decoded ${root}`
+    const logDir = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
+    const line = `export ${output} --value-as decoded ${logDir}`
     const { file, stdout, passedBytes } = await expectSame(line, 60_000, 'workers')
     expect(file === undefined ? stdout : gunzipSync(file).toString()).toContain(',value.late,')
     expect(passedBytes).toBeGreaterThan(MUCH_BYTES)
@@ -207,9 +207,9 @@ test.each(part(['-o OUT.csv.gz', '--format csv'], 2))(
 )
 
 test('types that change after the sample widen the columns', async () => {
-  const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
+  const logDir = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
   const { file, passedBytes } = await expectSame(
-    `export -o OUT.parquet --value-as decoded ${root}`,
+    `export -o OUT.parquet --value-as decoded ${logDir}`,
     60_000,
     'workers',
   )
@@ -250,9 +250,9 @@ test.each([
       JSON.stringify(share === 1 ? { schema, payload } : { id: 1000 + n, payload }),
     )
   }
-  const root = seededTopic(1, { valueAt, batchCount: share === 1 ? 300 : 900 })
+  const logDir = seededTopic(1, { valueAt, batchCount: share === 1 ? 300 : 900 })
   const { file, passedBytes } = await expectSame(
-    `export -o OUT.parquet ${flags} ${shellQuoted(root)}`,
+    `export -o OUT.parquet ${flags} ${shellQuoted(logDir)}`,
     30_000,
   )
   const { num_rows, row_groups } = parquetMetadata(arrayBufferOf(file))
@@ -274,15 +274,15 @@ test('a slow reader gets what one thread gives it, while the log changes', async
       fc.array(change, { minLength: 1, maxLength: 4 }),
       async (seed, command, flags, changes) => {
         const stalled = (mode: PieceMode) => {
-          const root = seededTopic(seed, {
+          const logDir = seededTopic(seed, {
             batchCount: 40,
             hasOwnKeys: true,
             valueAt: () => Buffer.alloc(4000, 'v'),
           })
           return withPieces(30_000, mode, () =>
             withStalledReader(
-              () => changeLaterPartitions(root, changes),
-              async () => (await run(`${command} ${flags} ${shellQuoted(root)}`)).stdout,
+              () => changeLaterPartitions(logDir, changes),
+              async () => (await run(`${command} ${flags} ${shellQuoted(logDir)}`)).stdout,
             ),
           )
         }
@@ -318,10 +318,12 @@ async function withStalledReader<T>(meanwhile: () => Promise<void>, work: () => 
 }
 
 /** An append ends the open transactions, updates every key, and adds one. */
-async function changeLaterPartitions(root: string, changes: readonly string[]): Promise<void> {
+async function changeLaterPartitions(logDir: string, changes: readonly string[]): Promise<void> {
   await setImmediate()
   for (const partition of [1, 2]) {
-    const log = Log.open(join(root, `t-${partition}`), { config: { 'cleanup.policy': 'compact' } })
+    const log = Log.open(join(logDir, `t-${partition}`), {
+      config: { 'cleanup.policy': 'compact' },
+    })
     for (const [n, change] of changes.entries()) {
       if (change !== 'append') log.roll()
       if (change === 'compact') {
@@ -352,16 +354,16 @@ async function changeLaterPartitions(root: string, changes: readonly string[]): 
 }
 
 test('the pages of a large row group end alike, whichever thread fills them', async () => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   const schema = avroRecord({ text: 'string', list: { type: 'array', items: 'long' } })
   const type = avro.Type.forSchema(schema as avro.Schema)
   writeFileSync(join(dir, 'a.avsc'), JSON.stringify(schema))
   const valueAt = (n: number) =>
     type.toBuffer({ text: `${n}`.repeat(500), list: Array(n % 300).fill(n) })
   const decoding = `--value-decoder avro --value-schema ${shellQuoted(join(dir, 'a.avsc'))}`
-  const root = shellQuoted(seededTopic(1, { valueAt }))
+  const logDir = shellQuoted(seededTopic(1, { valueAt }))
   expect(
-    (await expectSame(`export -o OUT.parquet ${decoding} ${root}`, 500_000)).passedBytes,
+    (await expectSame(`export -o OUT.parquet ${decoding} ${logDir}`, 500_000)).passedBytes,
   ).toBeGreaterThan(MUCH_BYTES)
 })
 
@@ -371,7 +373,7 @@ test.each([
   ['protobuf', 'a.proto', 'a.proto lacks a field', 2],
   ['protobuf', 'b.proto', 'the schema ids 1 and 2', 3],
 ])('%s by "%s" tells of late records once', async (format, name, note, row) => {
-  const dir = temporaryFolder()
+  const dir = temporaryDir()
   for (const id of [1, 2])
     writeFileSync(join(dir, `${id}.avsc`), JSON.stringify(avroRecord({ [`f${id}`]: 'int' })))
   writeFileSync(join(dir, 'a.proto'), 'syntax = "proto3"; message A { int32 f1 = 1; }')
@@ -395,10 +397,10 @@ test.each([
 })
 
 test('a search that finds nothing still names the missing decoder', async () => {
-  const root = seededTopic(1, { hasOwnKeys: true, valueAt: (n) => Buffer.of(0, 0, 0, n % 100) })
+  const logDir = seededTopic(1, { hasOwnKeys: true, valueAt: (n) => Buffer.of(0, 0, 0, n % 100) })
   for (const flags of ['', '--producer-id 4', '--latest-per-key']) {
     const { stderr } = await expectSame(
-      `read --value-regex paid ${flags} ${shellQuoted(root)}`,
+      `read --value-regex paid ${flags} ${shellQuoted(logDir)}`,
       8000,
     )
     expect(stderr).toContain('--value-decoder')

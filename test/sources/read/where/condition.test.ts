@@ -13,7 +13,7 @@ function selected(text: string, values = VALUES): string {
   const condition = new ConditionTest([parseCondition(text)])
   const holds = (json: Buffer): boolean =>
     condition.matters({ bytes: json, end: json.length, generation: 0 }, 0, json.length) &&
-    condition.holds(json, { offset: 0n, partition: 't-0' })
+    condition.evaluate(json, { offset: 0n, partition: 't-0' })
   return values.flatMap((json, index) => (holds(Buffer.from(json)) ? [index] : [])).join('')
 }
 

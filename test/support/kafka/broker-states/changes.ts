@@ -22,7 +22,7 @@ export interface BrokerState {
   /** The broker starts and keeps all its log directories. */
   readonly starts: boolean
   /** Changes the root, which was closed in order. */
-  readonly change: (root: string) => void
+  readonly change: (logDir: string) => void
   /** `log.dirs` after the change: paths below the directory of the root; the root alone by default. */
   readonly dirs?: readonly string[]
 }
@@ -40,75 +40,75 @@ export const OTHER_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const UNIQUE = '0123456789abcdef0123456789abcdef'
 
 /** Copies the log directory of a stopped broker, with two of its topics, to `root`, which must not exist. */
-export function makeRoot(root: string): void {
-  mkdirSync(root, { recursive: true })
+export function makeLogDir(logDir: string): void {
+  mkdirSync(logDir, { recursive: true })
   for (const name of readdirSync(ROOT)) {
     if (name.endsWith('-0') || /-\d$/.test(name)) {
       if (![LARGE, SMALL, METADATA].includes(name)) continue
     }
-    cpSync(join(ROOT, name), join(root, name), { recursive: true, preserveTimestamps: true })
+    cpSync(join(ROOT, name), join(logDir, name), { recursive: true, preserveTimestamps: true })
   }
   for (const name of ['recovery-point', 'replication', 'log-start', 'cleaner']) {
-    const path = join(root, `${name}-offset-checkpoint`)
+    const path = join(logDir, `${name}-offset-checkpoint`)
     const lines = readFileSync(path, 'utf8').split('\n')
     const kept = lines.filter((line) => /^(trimmed|keyed) 0 /.test(line))
     writeFileSync(path, `0\n${kept.length}\n${kept.map((line) => `${line}\n`).join('')}`)
   }
 }
 
-export type Change = (root: string) => void
+export type Change = (logDir: string) => void
 
 export const all =
   (...changes: readonly Change[]): Change =>
-  (root) => {
-    for (const change of changes) change(root)
+  (logDir) => {
+    for (const change of changes) change(logDir)
   }
 export const write =
   (path: string, content: string | Buffer): Change =>
-  (root) =>
-    writeFileSync(join(root, path), content)
+  (logDir) =>
+    writeFileSync(join(logDir, path), content)
 export const append =
   (path: string, content: string | Buffer): Change =>
-  (root) =>
-    appendFileSync(join(root, path), content)
+  (logDir) =>
+    appendFileSync(join(logDir, path), content)
 export const remove =
   (path: string): Change =>
-  (root) =>
-    rmSync(join(root, path), { recursive: true })
-export const folder =
+  (logDir) =>
+    rmSync(join(logDir, path), { recursive: true })
+export const dir =
   (path: string): Change =>
-  (root) =>
-    void mkdirSync(join(root, path), { recursive: true })
+  (logDir) =>
+    void mkdirSync(join(logDir, path), { recursive: true })
 export const copy =
   (from: string, to: string): Change =>
-  (root) =>
-    cpSync(join(root, from), join(root, to), { recursive: true })
+  (logDir) =>
+    cpSync(join(logDir, from), join(logDir, to), { recursive: true })
 export const move =
   (from: string, to: string): Change =>
-  (root) =>
-    renameSync(join(root, from), join(root, to))
+  (logDir) =>
+    renameSync(join(logDir, from), join(logDir, to))
 export const replace =
   (path: string, from: string | RegExp, to: string): Change =>
-  (root) => {
-    const text = readFileSync(join(root, path), 'latin1')
+  (logDir) => {
+    const text = readFileSync(join(logDir, path), 'latin1')
     const changed = text.replace(from, to)
     if (changed === text) throw new Error(`${path} has no ${String(from)}`)
-    writeFileSync(join(root, path), changed, 'latin1')
+    writeFileSync(join(logDir, path), changed, 'latin1')
   }
 export const cut =
   (path: string, bytes: number): Change =>
-  (root) =>
+  (logDir) =>
     truncateSync(
-      writable(join(root, path)),
-      Math.max(0, readFileSync(join(root, path)).length - bytes),
+      writable(join(logDir, path)),
+      Math.max(0, readFileSync(join(logDir, path)).length - bytes),
     )
 /** Changes bytes of a file at a position, from the end if it is negative. */
 export const poke =
   (path: string, position: number, bytes: Buffer): Change =>
-  (root) => {
-    const content = readFileSync(join(root, path))
+  (logDir) => {
+    const content = readFileSync(join(logDir, path))
     bytes.copy(content, position < 0 ? content.length + position : position)
-    writeFileSync(writable(join(root, path)), content)
+    writeFileSync(writable(join(logDir, path)), content)
   }
 
 export const nul = (bytes: number): Buffer => Buffer.alloc(bytes)
@@ -132,13 +132,13 @@ export const no = (name: string, change: Change, dirs?: readonly string[]): Brok
 })
 
 /** A second log directory beside the first, with another directory.id and no logs. */
-export const second: Change = (root) => {
-  const other = `${root}-b`
+export const second: Change = (logDir) => {
+  const other = `${logDir}-b`
   mkdirSync(other)
   writeFileSync(join(other, 'recovery-point-offset-checkpoint'), '0\n0\n')
   writeFileSync(
     join(other, 'meta.properties'),
-    readFileSync(join(root, 'meta.properties'), 'latin1').replace(
+    readFileSync(join(logDir, 'meta.properties'), 'latin1').replace(
       /directory\.id=.*/,
       'directory.id=AAAAAAAAAAAAAAAAAAAAZg',
     ),
@@ -147,5 +147,5 @@ export const second: Change = (root) => {
 export const TWO = ['', '-b']
 export const inSecond =
   (change: Change): Change =>
-  (root) =>
-    change(`${root}-b`)
+  (logDir) =>
+    change(`${logDir}-b`)

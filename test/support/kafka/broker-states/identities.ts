@@ -84,27 +84,29 @@ export const TWO_ROOTS: readonly BrokerState[] = [
   ),
   no(
     'two log directories with one id',
-    all(second, (root) =>
-      cpSync(join(root, 'meta.properties'), join(`${root}-b`, 'meta.properties')),
+    all(second, (logDir) =>
+      cpSync(join(logDir, 'meta.properties'), join(`${logDir}-b`, 'meta.properties')),
     ),
     TWO,
   ),
   no(
     'one partition in two log directories',
-    all(second, (root) => cpSync(join(root, SMALL), join(`${root}-b`, SMALL), { recursive: true })),
+    all(second, (logDir) =>
+      cpSync(join(logDir, SMALL), join(`${logDir}-b`, SMALL), { recursive: true }),
+    ),
     TWO,
   ),
   no(
     'the metadata log in two log directories',
-    all(second, (root) =>
-      cpSync(join(root, METADATA), join(`${root}-b`, METADATA), { recursive: true }),
+    all(second, (logDir) =>
+      cpSync(join(logDir, METADATA), join(`${logDir}-b`, METADATA), { recursive: true }),
     ),
     TWO,
   ),
   yes(
     'two partitions of a topic in two log directories',
-    all(second, (root) =>
-      cpSync(join(ROOT, 'keyed-1'), join(`${root}-b`, 'keyed-1'), { recursive: true }),
+    all(second, (logDir) =>
+      cpSync(join(ROOT, 'keyed-1'), join(`${logDir}-b`, 'keyed-1'), { recursive: true }),
     ),
     TWO,
   ),

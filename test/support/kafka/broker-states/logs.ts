@@ -21,7 +21,7 @@ import {
   write,
   append,
   remove,
-  folder,
+  dir,
   copy,
   cut,
   poke,
@@ -48,7 +48,7 @@ function txnIndex(version: number, first: bigint, last: bigint, stable: bigint):
 /** Appends batches of one producer to the end of {@link LARGE}, a record each. */
 const appendBatches =
   (...batches: readonly { readonly isTransactional: boolean }[]): Change =>
-  (root) => {
+  (logDir) => {
     for (const [index, { isTransactional }] of batches.entries()) {
       const builder = new BatchBuilder({
         baseOffset: BigInt(LARGE_END + index),
@@ -58,7 +58,7 @@ const appendBatches =
         isTransactional,
       })
       builder.append(1_767_225_600_000n, { key: null, value: Buffer.from('x') })
-      appendFileSync(join(root, activeLog), builder.build() ?? '')
+      appendFileSync(join(logDir, activeLog), builder.build() ?? '')
     }
   }
 
@@ -89,14 +89,14 @@ export const LOGS: readonly BrokerState[] = [
   yes('a wrong magic in a middle segment', poke(middleLog, 16, Buffer.from([9]))),
   yes('a segment is missing', remove(middleLog)),
   yes('the first segment is missing', remove(`${LARGE}/${FIRST}.log`)),
-  yes('no snapshots', (root) => {
-    for (const name of readdirSync(join(root, LARGE))) {
-      if (name.endsWith('.snapshot')) rmSync(join(root, LARGE, name))
+  yes('no snapshots', (logDir) => {
+    for (const name of readdirSync(join(logDir, LARGE))) {
+      if (name.endsWith('.snapshot')) rmSync(join(logDir, LARGE, name))
     }
   }),
-  yes('snapshots of NULs', (root) => {
-    for (const name of readdirSync(join(root, LARGE))) {
-      if (name.endsWith('.snapshot')) writeFileSync(join(root, LARGE, name), nul(50))
+  yes('snapshots of NULs', (logDir) => {
+    for (const name of readdirSync(join(logDir, LARGE))) {
+      if (name.endsWith('.snapshot')) writeFileSync(join(logDir, LARGE, name), nul(50))
     }
   }),
   yes(
@@ -156,9 +156,9 @@ export const LOGS: readonly BrokerState[] = [
     'a transaction index outside its segment',
     write(`${LARGE}/${ACTIVE}.txnindex`, txnIndex(0, 3n, 5n, 6n)),
   ),
-  no('a segment of 2 GiB', (root) => truncateSync(join(root, middleLog), 2 ** 31)),
-  yes('a segment of a byte less than 2 GiB', (root) =>
-    truncateSync(join(root, middleLog), 2 ** 31 - 1),
+  no('a segment of 2 GiB', (logDir) => truncateSync(join(logDir, middleLog), 2 ** 31)),
+  yes('a segment of a byte less than 2 GiB', (logDir) =>
+    truncateSync(join(logDir, middleLog), 2 ** 31 - 1),
   ),
   no(
     'a batch outside of the transaction that its producer has open',
@@ -171,14 +171,14 @@ export const LOGS: readonly BrokerState[] = [
   yes('a torn metadata log', cut(metadataLog, 10)),
   yes('a zero tail of the metadata log', append(metadataLog, nul(1000))),
   yes('the middle of the metadata log is zeros', poke(metadataLog, 14_000, nul(4000))),
-  yes('a metadata log without files', all(remove(METADATA), folder(METADATA))),
+  yes('a metadata log without files', all(remove(METADATA), dir(METADATA))),
   yes('no metadata log', remove(METADATA)),
-  no('the metadata log begins above 0 without a snapshot', (root) => {
-    for (const name of readdirSync(join(root, METADATA))) {
+  no('the metadata log begins above 0 without a snapshot', (logDir) => {
+    for (const name of readdirSync(join(logDir, METADATA))) {
       if (!name.startsWith(FIRST)) continue
       renameSync(
-        join(root, METADATA, name),
-        join(root, METADATA, name.replace(FIRST, '00000000000000000005')),
+        join(logDir, METADATA, name),
+        join(logDir, METADATA, name.replace(FIRST, '00000000000000000005')),
       )
     }
   }),

@@ -24,8 +24,8 @@ import type { MetadataRecord } from '../../../../src/protocol/messages/metadata-
 /** Takes the first batch with a record of a type out of the metadata log: its offsets are missing then. */
 export const without =
   (type: string): Change =>
-  (root) => {
-    const path = join(root, metadataLog)
+  (logDir) => {
+    const path = join(logDir, metadataLog)
     const bytes = readFileSync(path)
     let position = 0
     let rest: Buffer | undefined
@@ -50,9 +50,9 @@ function typesIn(batch: Batch): readonly string[] {
 /** Appends one batch to the metadata log, in its last epoch unless another is given. */
 export const appended =
   (records: readonly MetadataRecord[], epoch?: number): Change =>
-  (root) => {
-    const log = readMetadataLog(diskFileSystem, root)
-    if (log === undefined) throw new Error(`${root} has no metadata log`)
+  (logDir) => {
+    const log = readMetadataLog(diskFileSystem, logDir)
+    if (log === undefined) throw new Error(`${logDir} has no metadata log`)
     const place = {
       baseOffset: log.endOffset,
       epoch: epoch ?? log.lastEpoch,

@@ -95,8 +95,8 @@ export const SIDE_FILES: readonly BrokerState[] = [
   yes('the metadata log without a topic id', remove(`${METADATA}/partition.metadata`)),
   yes('bootstrap.checkpoint missing', remove('bootstrap.checkpoint')),
   no('bootstrap.checkpoint of NULs', write('bootstrap.checkpoint', nul(200))),
-  yes('bootstrap.checkpoint with a part of it again', (root) => {
-    const path = join(root, 'bootstrap.checkpoint')
+  yes('bootstrap.checkpoint with a part of it again', (logDir) => {
+    const path = join(logDir, 'bootstrap.checkpoint')
     appendFileSync(path, readFileSync(path).subarray(90))
   }),
   yes('bootstrap.checkpoint with a torn end', append('bootstrap.checkpoint', nul(5))),

@@ -19,13 +19,13 @@ import {
 /** Gives the metadata log a snapshot of its first records. */
 export const snapshot =
   (change: (bytes: Buffer) => Buffer = (bytes) => bytes): Change =>
-  (root) => {
+  (logDir) => {
     const place = { epoch: 1, timestamp: 0n }
-    const other = readFileSync(join(root, 'bootstrap.checkpoint'))
+    const other = readFileSync(join(logDir, 'bootstrap.checkpoint'))
     const header = other.subarray(0, LOG_OVERHEAD_BYTES + other.readInt32BE(SIZE_POSITION))
     const batches: Buffer[] = [header]
     let offset = 0n
-    walkMetadataFile(diskFileSystem, join(root, metadataLog), 0n, (batch) => {
+    walkMetadataFile(diskFileSystem, join(logDir, metadataLog), 0n, (batch) => {
       if (offset >= SNAPSHOT_FROM) return
       offset = batch.lastOffset + 1n
       const values = [...batch.records()].flatMap(({ value }) =>
@@ -38,7 +38,7 @@ export const snapshot =
       }
     })
     const name = kraftSnapshotFileName(offset, 1)
-    writeFileSync(join(root, METADATA, name), change(Buffer.concat(batches)))
+    writeFileSync(join(logDir, METADATA, name), change(Buffer.concat(batches)))
   }
 const SNAPSHOT_FROM = 60n
 /** Types of the metadata records around others that belong together: a snapshot has none. */
