@@ -86,7 +86,10 @@ export default defineConfig({
     },
     {
       // The first makes the safe buffers. The second keeps very many small arrays, and only reads their bytes one by one.
-      files: ['src/base/platform/allocation.ts', 'src/internal-topics/groups/known-commits.ts'],
+      files: [
+        'src/base/platform/allocation.ts',
+        'src/kafka/internal-topics/groups/commit-cache.ts',
+      ],
       rules: { 'kafkats/no-array-in-heap': 'off' },
     },
   ],

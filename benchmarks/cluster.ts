@@ -10,7 +10,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ObservedMetadata, partitionStatesOf } from '../src/server/cluster-broker/metadata.ts'
+import {
+  ObservedMetadata,
+  partitionStatesOf,
+} from '../src/server/cluster-broker/observed-metadata.ts'
 import { electPreferred, reassign } from '../test/interop/cluster/admin.ts'
 import { KafkaCluster } from '../test/support/kafka/cluster.ts'
 import { Member } from '../test/support/kafka/member.ts'

@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { writeChange } from '../src/internal-topics/schemas/records.ts'
+import { writeChange } from '../src/kafka/internal-topics/schemas/records.ts'
 import { startBroker } from '../src/server/index.ts'
 import { median, threeDigits } from './peers/statistics.ts'
 

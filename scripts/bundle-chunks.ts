@@ -8,7 +8,7 @@ const SRC = fileURLToPath(new URL('../src', import.meta.url))
 const STORAGE_INDEX = join(SRC, 'storage/index.ts')
 
 /** Programs start with these modules. */
-const PROGRAMS = ['operations/record-log/open', 'operations/index', 'server/index', 'index']
+const PROGRAMS = ['open-log/open', 'operations/index', 'server/index', 'index']
 /** A command may load modules that only an earlier one needs, so the small ones come first. One that is not here counts as the last. */
 const COMMANDS = [
   'read',

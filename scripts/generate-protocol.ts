@@ -13,14 +13,14 @@ import { libsDir, readSchemas } from './protocol/jars.ts'
 import { GROUP_RECORDS, metadataRecords, REMOTE_LOG_RECORDS } from './protocol/selection.ts'
 
 /**
- * Writes the modules of src/protocol that follow from Kafka's message schemas: `messages/*.ts` and `api-keys.ts`.
+ * Writes the modules of src/kafka/protocol that follow from Kafka's message schemas: `messages/*.ts` and `api-keys.ts`.
  *
  *   npm run generate:protocol [-- LIBS]   LIBS: a directory with Kafka's jars; without it test/interop/oracle/setup.sh gets them
  *
  * docs/formats/protocol.md describes what comes out.
  */
 
-const PROTOCOL = fileURLToPath(new URL('../src/protocol', import.meta.url))
+const PROTOCOL = fileURLToPath(new URL('../src/kafka/protocol', import.meta.url))
 const MESSAGES = join(PROTOCOL, 'messages')
 
 const [, , given] = process.argv

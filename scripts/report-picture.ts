@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { writeExampleDirectory } from '../test/support/folders/example-data.ts'
+import { writeExampleDirectory } from '../test/support/dirs/example-data.ts'
 
 const PICTURE = fileURLToPath(new URL('../docs/report.png', import.meta.url))
 const KAFKATS = fileURLToPath(new URL('../bin/dev.js', import.meta.url))

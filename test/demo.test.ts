@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { bundledScript } from './support/folders/bundled-script.ts'
-import { temporaryDir } from './support/folders/temporary.ts'
+import { bundledScript } from './support/dirs/bundled-script.ts'
+import { temporaryDir } from './support/dirs/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Batch, BatchBuilder, KafkatsError, Log, LogManager, openLog } from '../src/index.ts'
 import { exportRecords, readRecords } from '../src/operations/index.ts'
-import { temporaryDir } from './support/folders/temporary.ts'
+import { temporaryDir } from './support/dirs/temporary.ts'
 import { EXHAUSTIVE, isTaken } from './support/part.ts'
 
 /** Records by batch, in two segments. */

@@ -15,8 +15,8 @@ import * as operations from '../src/operations/index.ts'
 import { Broker, startBroker, startCluster } from '../src/server/index.ts'
 import { atEndOfTest } from './support/cleanup.ts'
 import { FIXTURES } from './support/fixtures.ts'
-import { dirState } from './support/folders/state.ts'
-import { temporaryDir } from './support/folders/temporary.ts'
+import { dirState } from './support/dirs/state.ts'
+import { temporaryDir } from './support/dirs/temporary.ts'
 
 type Call = (options: never) => unknown
 

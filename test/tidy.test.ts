@@ -72,7 +72,7 @@ const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
 /** The broker does not repeat the rules for what is lost, so one of its files may import one of the toolkit's. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
-  'server/start/prior-losses.ts': 'sources/losses/root-losses.ts',
+  'server/start/prior-losses.ts': 'sources/losses/log-dir-losses.ts',
 }
 
 /** A handler returns steps and declares its cost. It neither runs them nor chooses a lane. */
@@ -92,7 +92,7 @@ const TERMINAL_STATE = /\bprocess\.(stdout|stderr|stdin|env|argv)\b/
 const FORBIDDEN: readonly (readonly [what: string, pattern: RegExp])[] = [
   ['a leftover mark', /\b(TODO|FIXME|XXX)\b/],
   ['a cast to any', /\bas any\b/],
-  // What releases do differently is in the tables of storage/config/kafka-version.ts and internal-topics/metadata/releases.ts.
+  // What releases do differently is in the tables of storage/config/kafka-version.ts and kafka/internal-topics/metadata/releases.ts.
   [
     'a branch on a release of Kafka',
     /([=!]==|\bcase|startsWith\(|includes\(|isSince\() *['"`][0-4]\.\d/,
@@ -277,7 +277,7 @@ describe('the rules themselves', () => {
       'server takes storage through src/storage/index.ts only',
     ])
     expect(check('sources/scan/a.ts', "import { x } from '../read/b.ts'")).toEqual([
-      'sources/scan may not import sources/read',
+      'sources/scan may not import read',
     ])
     expect(check('operations/a.ts', "import ora from 'ora'")).toEqual([
       'operations knows nothing of terminals, but imports ora',

@@ -80,4 +80,4 @@ jobs:
       - run: npm run build
       - run: node bin/run.js verify fixtures/broker-4.1.0
       - run: npx vitest run test/base/platform/other-systems.test.ts -t "this system"
-      - run: npx vitest run test/base/bytes test/client/retries.test.ts test/commands/read-schemas.test.ts
+      - run: npx vitest run test/base/bytes test/kafka/client/retries.test.ts test/commands/read/schemas.test.ts

@@ -1,10 +1,13 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { MAX_INT64 } from '../../src/base/bytes/limits.ts'
-import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/protocol/frame.ts'
-import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
-import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/kafka/protocol/frame.ts'
+import {
+  FETCH_REQUEST,
+  type FetchRequest,
+} from '../../src/kafka/protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../src/kafka/protocol/messages/fetch-response.ts'
+import { ZERO_UUID } from '../../src/kafka/protocol/reader.ts'
 import {
   LAST_OFFSET_DELTA_POSITION,
   LOG_OVERHEAD_BYTES,

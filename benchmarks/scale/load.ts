@@ -1,13 +1,13 @@
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/protocol/frame.ts'
-import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
+import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/kafka/protocol/frame.ts'
+import { API_VERSIONS_REQUEST } from '../../src/kafka/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../src/kafka/protocol/messages/api-versions-response.ts'
 import {
   PRODUCE_REQUEST,
   type ProduceRequest,
-} from '../../src/protocol/messages/produce-request.ts'
-import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
+} from '../../src/kafka/protocol/messages/produce-request.ts'
+import { PRODUCE_RESPONSE } from '../../src/kafka/protocol/messages/produce-response.ts'
 import { LATENCY_SHARES, type Sample } from '../peers/results.ts'
 import { call, tryConnect, type Endpoint } from '../serve/probe.ts'
 

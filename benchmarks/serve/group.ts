@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   CONSUMER_GROUP_HEARTBEAT_REQUEST,
   type ConsumerGroupHeartbeatRequest,
-} from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
+} from '../../src/kafka/protocol/messages/consumer-group-heartbeat-request.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT_RESPONSE,
   type ConsumerGroupHeartbeatResponse,
-} from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+} from '../../src/kafka/protocol/messages/consumer-group-heartbeat-response.ts'
 import { call, findCoordinator, tryConnect, type Endpoint } from './probe.ts'
 
 const HEARTBEAT = {

@@ -2,23 +2,23 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectWithTls } from 'node:tls'
-import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/protocol/frame.ts'
-import type { Message } from '../../src/protocol/message.ts'
+import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../src/kafka/protocol/frame.ts'
+import type { Message } from '../../src/kafka/protocol/message.ts'
 import {
   CREATE_TOPICS_REQUEST,
   type CreateTopicsRequest,
-} from '../../src/protocol/messages/create-topics-request.ts'
-import { CREATE_TOPICS_RESPONSE } from '../../src/protocol/messages/create-topics-response.ts'
+} from '../../src/kafka/protocol/messages/create-topics-request.ts'
+import { CREATE_TOPICS_RESPONSE } from '../../src/kafka/protocol/messages/create-topics-response.ts'
 import {
   DELETE_TOPICS_REQUEST,
   type DeleteTopicsRequest,
-} from '../../src/protocol/messages/delete-topics-request.ts'
-import { DELETE_TOPICS_RESPONSE } from '../../src/protocol/messages/delete-topics-response.ts'
-import { FIND_COORDINATOR_REQUEST } from '../../src/protocol/messages/find-coordinator-request.ts'
-import { FIND_COORDINATOR_RESPONSE } from '../../src/protocol/messages/find-coordinator-response.ts'
-import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
-import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
-import { ZERO_UUID } from '../../src/protocol/reader.ts'
+} from '../../src/kafka/protocol/messages/delete-topics-request.ts'
+import { DELETE_TOPICS_RESPONSE } from '../../src/kafka/protocol/messages/delete-topics-response.ts'
+import { FIND_COORDINATOR_REQUEST } from '../../src/kafka/protocol/messages/find-coordinator-request.ts'
+import { FIND_COORDINATOR_RESPONSE } from '../../src/kafka/protocol/messages/find-coordinator-response.ts'
+import { METADATA_REQUEST } from '../../src/kafka/protocol/messages/metadata-request.ts'
+import { METADATA_RESPONSE } from '../../src/kafka/protocol/messages/metadata-response.ts'
+import { ZERO_UUID } from '../../src/kafka/protocol/reader.ts'
 
 const METADATA_VERSION = 9
 const CREATE_VERSION = 5

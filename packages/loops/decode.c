@@ -1,4 +1,4 @@
-// Turns a key or value into its JSON, by a plan that is compiled from its schema. src/formats/decode/decode-loop.ts calls this, and
+// Turns a key or value into its JSON, by a plan that is compiled from its schema. src/formats/decode/loop/decode-loop.ts calls this, and
 // the decoders beside it do the same work in TypeScript.
 #include "decode.h"
 

@@ -8,7 +8,7 @@
 // A number, a decimal or some brackets may begin anywhere within OUTPUT_BYTES.
 enum { PLAN_BYTES = 4 << 20, OUTPUT_BYTES = 4 << 20, SLACK_BYTES = 1024, MAX_DEPTH = 32, MAX_KEYS = 256 };
 
-// src/formats/decode/plan.ts explains these kinds and fields.
+// src/formats/decode/loop/plan.ts explains these kinds and fields.
 typedef enum {
   OTHER, NOTHING, BOOLEAN, FLOAT, DOUBLE, STRING, TEXT, BYTES, DECIMAL, ENUM, UNION, ARRAY, MAP, RECORD,
   SINT32, SINT64, INT32, INT64, UINT32, UINT64, FIXED32, SFIXED32, FIXED64, SFIXED64, NUMBERED_ENUM, DECIMAL_MESSAGE, MESSAGE,

@@ -75,7 +75,7 @@ static const uint8_t *add_written(Field *leaf, const uint8_t *start) {
   return at;
 }
 
-// Whether a double may be unable to hold a number, for its digits or its exponent. src/formats/decode/long-numbers.ts decides.
+// Whether a double may be unable to hold a number, for its digits or its exponent. src/formats/decode/lossless-numbers.ts decides.
 static bool may_be_long(const uint8_t *at) {
   while (*at == '0' || *at == '.') at++;
   for (int count = 0; is_digit(*at) || *at == '.'; at++)

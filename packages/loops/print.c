@@ -1,4 +1,4 @@
-// Prints the rows of a record table by a template, as text or as JSON. src/sources/read/print-loop.ts calls this. record-template.ts,
+// Prints the rows of a record table by a template, as text or as JSON. src/read/print/print-loop.ts calls this. record-template.ts,
 // record-text.ts and record-json.ts do the same work in TypeScript. The table has checked the records, so only the room in the
 // output is checked here.
 #include "print-fields.h"
@@ -31,7 +31,7 @@ static struct {
   uint8_t output[OUTPUT_BYTES + MAX_PART_BYTES];
 } memory;
 static int32_t input_start, output_bytes;
-// The value of each row is followed by a Mark, which src/formats/decode/decoded-rows.ts has written.
+// The value of each row is followed by a Mark, which src/formats/decode/loop/decoded-rows.ts has written.
 static bool is_decoded;
 
 EXPORT("printMemory") void *print_memory(void) { return &memory; }

@@ -6,7 +6,7 @@ import { constants } from 'node:os'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { messageOf } from '../base/platform/system-errors.ts'
 import { isWindows } from '../base/platform/system.ts'
-import { cmdArguments, findBatchFile } from './batch-file.ts'
+import { cmdArguments, findBatchFile } from './windows-batch-file.ts'
 import { STOP_SIGNALS } from './signals.ts'
 
 /**

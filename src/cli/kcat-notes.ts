@@ -1,6 +1,6 @@
 import { isBlankLine } from '../formats/input/lines.ts'
-import { isEmptyLine, type RecordGroups, filterRows } from '../formats/input/record.ts'
-import type { ReadEvent } from '../sources/read/record-pass.ts'
+import { isEmptyLine, type RecordGroups, filterRows } from '../formats/input/record-groups.ts'
+import type { ReadEvent } from '../read/partition/listing-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
 /**

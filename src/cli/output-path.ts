@@ -1,6 +1,6 @@
 import { findDescriptor } from '../formats/output/direct-output.ts'
 import { OutputPath } from '../formats/output/output-path.ts'
-import { Inputs } from '../sources/locate/inputs.ts'
+import { Inputs } from '../sources/locate/destinations/inputs.ts'
 import type { OpenedSource } from '../sources/mount/open-source.ts'
 import { STDOUT_NAME } from './output.ts'
 import { STDOUT } from './terminal.ts'

@@ -1,12 +1,12 @@
 /**
  * The entry point of a worker thread of `read` and `export`. The worker turns a piece, which is a
- * range of a partition, into finished output (sources/read/pieces/pieces.ts).
+ * range of a partition, into finished output (read/pieces/pieces.ts).
  */
 import { parentPort } from 'node:worker_threads'
 import { serveTasks } from '../base/platform/work-ahead.ts'
 import { PIECE_MAKERS } from '../render/printed-pieces.ts'
-import type { OrderMessage } from '../sources/read/pieces/job.ts'
-import { PieceMaker } from '../sources/read/pieces/maker.ts'
+import type { OrderMessage } from '../read/pieces/job.ts'
+import { PieceMaker } from '../read/pieces/piece-maker.ts'
 
 const maker = new PieceMaker(PIECE_MAKERS)
 

@@ -2,8 +2,8 @@
  * The progress line of `read` and `export`, which counts the bytes of the batches that are read.
  */
 import { fstatSync } from 'node:fs'
-import { sizeOfSources, type SourcesWrapper } from '../sources/read/record-source.ts'
-import { watchedSource } from '../sources/read/watched-source.ts'
+import { sizeOfSources, type SourcesWrapper } from '../read/partition-source.ts'
+import { watchedSource } from '../read/watched-source.ts'
 import { isWholeRange } from './flags/range.ts'
 import {
   isProgressShown,

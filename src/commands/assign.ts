@@ -5,7 +5,7 @@ import {
   simulate,
   type GroupChange,
   type RebalanceProtocol,
-} from '../operations/assign/simulation.ts'
+} from '../operations/assign/run.ts'
 import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { commaList } from '../base/text/comma-list.ts'

@@ -5,7 +5,7 @@ import {
   compactionSettings,
   compactPartition,
   refuseTieredCompaction,
-} from '../operations/repair/compact.ts'
+} from '../operations/compact/run.ts'
 import { compactionText } from '../render/repair/compaction.ts'
 
 export default class Compact extends PartitionRepairCommand<CompactionPass> {

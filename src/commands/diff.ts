@@ -10,8 +10,8 @@ import {
   divergedInPair,
   type DivergedPair,
 } from '../operations/diff/diverged-pairs.ts'
-import { diffOf, narrowToReplica } from '../operations/diff/replica-pairs.ts'
-import { clusterDiffOf, type PartitionStates } from '../operations/diff/replica-states.ts'
+import { diffOf, narrowToReplica } from '../operations/diff/two-paths.ts'
+import { clusterDiffOf, type PartitionStates } from '../operations/diff/cluster.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, matchHintText, logDirDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'

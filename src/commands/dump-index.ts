@@ -2,14 +2,10 @@ import { Args, Flags } from '@oclif/core'
 import { plural } from '../render/format.ts'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import type { DumpEvent } from '../operations/dump/held-partition.ts'
-import {
-  dumpIndexes,
-  type IndexDump,
-  type IndexDumpOptions,
-} from '../operations/dump/source-indexes.ts'
+import type { DumpEvent } from '../operations/dump/pinned-partition.ts'
+import { dumpIndexes, type IndexDump, type IndexDumpOptions } from '../operations/dump-index/run.ts'
 import type { Source } from '../sources/locate/source.ts'
-import { INDEX_TYPES } from '../sources/locate/segment-index.ts'
+import { INDEX_TYPES } from '../sources/locate/files/segment-index.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
 import { checkTotalText, indexText } from '../render/dump/index-text.ts'

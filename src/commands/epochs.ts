@@ -1,8 +1,8 @@
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { type EpochRange, inspectEpochs } from '../operations/summary/epoch-ends.ts'
+import { type EpochRange, inspectEpochs } from '../operations/summary/epochs.ts'
 import { epochsText } from '../render/summary/epochs.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
-import { namesText } from '../internal-topics/placement/notes.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 
 type Result = readonly EpochRange[]
 

@@ -4,7 +4,7 @@ import { encodingFlags, encodingsOf, timeFlag } from '../cli/flags/common.ts'
 import { filterFlags, recordFilterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
-import { emptyError } from '../cli/flags/roles.ts'
+import { emptyError } from '../cli/flags/value-roles.ts'
 import { severalTopicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { decodingOf } from '../formats/decode/decoding.ts'
@@ -12,22 +12,23 @@ import {
   type EraseResult,
   type PartitionErasure,
   prepareErasures,
-} from '../operations/repair/erase.ts'
-import { remainingErrors } from '../operations/repair/erase-copies.ts'
+} from '../operations/erase/run.ts'
+import { remainingErrors } from '../operations/erase/remaining-copies.ts'
 import { erasureText } from '../render/repair/erasure.ts'
 import { pairDecoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
 import { asksFirst } from '../cli/question.ts'
-import { runOnEachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
+import {
+  runOnEachPartition,
+  oneOrList,
+  type OneOrList,
+} from '../operations/repair/each-partition.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
-import { termsOf } from '../sources/read/where/condition-terms.ts'
-import type { WhereCondition } from '../sources/read/where/condition-syntax.ts'
+import { termsOf } from '../read/where/condition-terms.ts'
+import type { WhereCondition } from '../read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/planned-losses.ts'
-import {
-  earlierPartitions,
-  retiredDirsWithoutTarget,
-} from '../operations/repair/erase-set-aside.ts'
+import { earlierPartitions, retiredDirsWithoutTarget } from '../operations/erase/retired-dirs.ts'
 import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { survey } from '../sources/locate/survey.ts'
 

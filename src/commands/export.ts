@@ -21,9 +21,9 @@ import {
   exportToStream,
   formatOfOutput,
   type ExportResult,
-} from '../formats/export/destination.ts'
-import { importCommandNote } from '../formats/input/import-command.ts'
-import { sizeOfSources } from '../sources/read/record-source.ts'
+} from '../operations/export/run.ts'
+import { importCommandNote } from '../operations/export/import-hint.ts'
+import { sizeOfSources } from '../read/partition-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'

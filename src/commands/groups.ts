@@ -1,11 +1,15 @@
 import { Args, Flags } from '@oclif/core'
-import { LogDirCommand } from '../cli/base/root-command.ts'
-import type { CommandLine } from '../cli/flags/roles.ts'
+import { LogDirCommand } from '../cli/base/log-dir-command.ts'
+import type { CommandLine } from '../cli/flags/value-roles.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { Output } from '../cli/output.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { groupsReading, type GroupSummary, listStoredGroups } from '../operations/summary/groups.ts'
+import {
+  groupsReading,
+  type GroupSummary,
+  listStoredGroups,
+} from '../operations/groups/list-groups.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'

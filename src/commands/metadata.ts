@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { LogDirCommand } from '../cli/base/root-command.ts'
+import { LogDirCommand } from '../cli/base/log-dir-command.ts'
 import { connectionOf, controllerFlags } from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'

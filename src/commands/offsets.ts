@@ -17,9 +17,9 @@ import {
   NAMED_TIMES,
   type PartitionOffsets,
 } from '../operations/summary/offsets.ts'
-import { hasOffsets } from '../render/summary/root.ts'
+import { hasOffsets } from '../render/summary/partition-overviews.ts'
 import { offsetsText } from '../render/summary/offsets.ts'
-import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
+import { namesText, REMOTE_HINT } from '../kafka/internal-topics/placement/notes.ts'
 import { EXIT } from '../cli/base/base-command.ts'
 import { labelled, type RowError, type RowName } from '../operations/summary/row-names.ts'
 

@@ -1,7 +1,7 @@
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { producersOf, type ProducerRow } from '../operations/summary/producers.ts'
-import { producersOverview } from '../render/summary/root.ts'
+import { producersOverview } from '../render/summary/partition-overviews.ts'
 import { producersText } from '../render/summary/producers.ts'
 import { labelled, type RowError, type RowName } from '../operations/summary/row-names.ts'
 

@@ -14,8 +14,8 @@ import { type ReadOutput, runRead } from '../operations/read/run.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 import { RECORD_FORMATS } from '../render/record-format.ts'
 import type { Omission } from '../sources/omission.ts'
-import { withDecoder } from '../sources/read/decoder-choice.ts'
-import { watchedSource } from '../sources/read/watched-source.ts'
+import { withDecoder } from '../read/print/decoder-choice.ts'
+import { watchedSource } from '../read/watched-source.ts'
 
 export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'

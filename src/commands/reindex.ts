@@ -3,10 +3,10 @@ import { dirname, resolve } from 'node:path'
 import { MultiPartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { logDirsBeside } from '../sources/start-checks/log-directories.ts'
+import { logDirsBeside } from '../sources/start-checks/sibling-log-dirs.ts'
 import type { Source } from '../sources/locate/source.ts'
-import type { TopicIdSource } from '../sources/locate/topic-ids.ts'
-import { REINDEXING, reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
+import type { TopicIdSource } from '../sources/locate/partition/topic-ids.ts'
+import { REINDEXING, reindexPartition, type ReindexOptions } from '../operations/reindex/run.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
   refuseContradictingIds,
@@ -14,12 +14,12 @@ import {
   type IdentitySources,
   logDirWithoutIdentity,
   missingIdentityError,
-} from '../operations/repair/identity.ts'
+} from '../operations/reindex/meta-properties.ts'
 import { ensureTopicId, needsTopicId } from '../operations/repair/side-files.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { logDirOf, diskFileSystem } from '../storage/index.ts'
 import type { PartitionError } from '../sources/error-json.ts'
-import { repairEach } from '../operations/repair/each.ts'
+import { repairEach } from '../operations/repair/each-partition.ts'
 
 export default class Reindex extends MultiPartitionRepairCommand<RepairResult> {
   static override summary = 'Rebuild indexes, snapshots and damaged checkpoint files.'
@@ -140,7 +140,8 @@ async function identitySources(
     (target) => logDirWithoutIdentity(target, fs, { ids, logDirs }) !== undefined,
   )
   if (!isNeeded) return { ids, logDirs }
-  const { identityFromLog, nodesFromLog } = await import('../operations/repair/ids-from-log.ts')
+  const { identityFromLog, nodesFromLog } =
+    await import('../operations/reindex/ids-from-metadata-log.ts')
   const identityOf = (logDir: string): IdentityInLog | undefined =>
     identityFromLog(logDir, logDirsBeside(fs, logDir, logDirs))
   return { ids, logDirs, identityOf, nodesOf: nodesFromLog }

@@ -8,7 +8,7 @@ import {
   retainPartition,
   type RetentionPass,
   retentionSettings,
-} from '../operations/repair/retain.ts'
+} from '../operations/retain/partition.ts'
 import {
   dueTargets,
   ensureRoomForBackups,
@@ -18,15 +18,15 @@ import {
   type RetentionOutcome,
   type RetentionTarget,
   retentionTargets,
-} from '../operations/repair/retain-all.ts'
+} from '../operations/retain/run.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { runOnEachPartition } from '../operations/repair/each.ts'
+import { runOnEachPartition } from '../operations/repair/each-partition.ts'
 import {
   type PlannedRetention,
   refuseUnknownTopics,
   retentionImpact,
-} from '../operations/repair/retention-outlook.ts'
-import type { RepairOptions } from '../operations/repair/run.ts'
+} from '../operations/retain/impact.ts'
+import type { RepairOptions } from '../operations/repair/run-repair.ts'
 import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { remainingSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'

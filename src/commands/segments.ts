@@ -1,8 +1,8 @@
 import { withOperationProgress } from '../cli/progress.ts'
 import { SegmentsCommand } from '../cli/base/segments-command.ts'
-import { listSegments, type PartitionSegments } from '../operations/summary/segment-list.ts'
+import { listSegments, type PartitionSegments } from '../operations/summary/segments.ts'
 import type { SegmentStats } from '../operations/summary/segment-stats.ts'
-import { segmentsOverview } from '../render/summary/root.ts'
+import { segmentsOverview } from '../render/summary/partition-overviews.ts'
 import { segmentsText } from '../render/summary/segments.ts'
 
 export default class Segments extends SegmentsCommand<readonly SegmentStats[], PartitionSegments> {

@@ -1,13 +1,18 @@
 import { Args, Flags } from '@oclif/core'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
-import { parseEndpoint, type StreamEndpoint } from '../cli/flags/endpoint.ts'
+import { parseEndpoint, type StreamEndpoint } from '../cli/flags/stream-endpoint.ts'
 import { isClosedPipe } from '../cli/errors.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { parseStartOffset } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withProgress } from '../cli/progress.ts'
 import { ConnectionLostError, InvalidArgumentError } from '../base/errors.ts'
-import { cutOffsetOf, planStream, streamTargetOf, tornTailOf } from '../operations/stream/plan.ts'
+import {
+  cutOffsetOf,
+  planStream,
+  streamTargetOf,
+  tornTailOf,
+} from '../operations/stream/plan-stream.ts'
 import { sendTo, type StreamResult } from '../operations/stream/send.ts'
 import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'

@@ -15,20 +15,20 @@ import type { CompletedTransaction } from '../sources/outcomes/open-transactions
 import {
   transactionalIdsOf,
   type TransactionalId,
-} from '../operations/summary/transactional-ids.ts'
-import { TRANSACTIONS_TOPIC } from '../internal-topics/internal-topics.ts'
+} from '../operations/transactions/transactional-ids.ts'
+import { TRANSACTIONS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import {
   lastTransactions,
   transactionState,
   type PartitionTransactionState,
   type LastTransactions,
   type OpenTransaction,
-} from '../operations/summary/transactions.ts'
+} from '../operations/transactions/run.ts'
 import type { ClusterTransactions } from '../operations/cluster/transactions/transactions.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import { clusterTransactionsText } from '../render/summary/cluster-transactions.ts'
 import { plural } from '../render/format.ts'
-import { transactionsOverview } from '../render/summary/root.ts'
+import { transactionsOverview } from '../render/summary/partition-overviews.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../base/text/escape.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'

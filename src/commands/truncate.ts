@@ -5,9 +5,9 @@ import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { repairTarget } from '../operations/repair/target.ts'
-import { findLeaderCopy, truncateToMatch } from '../operations/repair/truncate-to-match.ts'
+import { findLeaderCopy, truncateToMatch } from '../operations/truncate/to-match.ts'
 import type { PartitionPath } from '../sources/locate/resolve-path.ts'
-import { truncatePartition, type TruncateGoal } from '../operations/repair/truncate.ts'
+import { truncatePartition, type TruncateGoal } from '../operations/truncate/run.ts'
 
 export default class Truncate extends PartitionRepairCommand<RepairResult> {
   static override summary = 'Remove the end of a partition, or raise its start offset.'

@@ -9,7 +9,7 @@ import {
   type VerifyResult,
   verifySource,
 } from '../operations/verify/source.ts'
-import { findingsText } from '../render/findings-text.ts'
+import { findingsText } from '../render/verify-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'

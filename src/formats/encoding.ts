@@ -4,7 +4,7 @@
  */
 import { asBuffer } from '../base/bytes/views.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import type { Encoding } from '../sources/read/record-json.ts'
+import type { Encoding } from '../read/print/record-json.ts'
 
 /** A large text is decoded in chunks of this size, because a string can hold at most 512 MiB. */
 const CHUNK_BYTES = 64 * 1024

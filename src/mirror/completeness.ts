@@ -1,21 +1,21 @@
 /**
  * Decides whether a mirror is complete, and records what it lacks in its state file
- * (mirror/account.ts). A copy can be behind the cluster, have a gap where retention deleted records
+ * (mirror/state-file.ts). A copy can be behind the cluster, have a gap where retention deleted records
  * before they were fetched, or lack tombstones that the cluster's cleaner removed before they were
  * fetched.
  */
-import { isRepartitionTopic } from '../internal-topics/internal-topics.ts'
+import { isRepartitionTopic } from '../kafka/internal-topics/internal-topics.ts'
 import {
   type MirroredTopicState,
   type MirrorState,
   tombstonesText,
   UNKNOWN_STATE,
-} from '../internal-topics/placement/mirror-state.ts'
-import { namesText } from '../internal-topics/placement/notes.ts'
-import { MirrorStateFile, type MirrorStateFileOptions, compactedAwayLoss } from './account.ts'
-import type { DelayedDeletions } from './deletions.ts'
-import type { MirroredTopic, MirrorDir } from './folder.ts'
-import type { MirrorCopy } from './partition.ts'
+} from '../kafka/internal-topics/placement/mirror-state.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
+import { MirrorStateFile, type MirrorStateFileOptions, compactedAwayLoss } from './state-file.ts'
+import type { DelayedDeletions } from './delayed-deletions.ts'
+import type { MirroredTopic, MirrorDir } from './mirror-dir.ts'
+import type { MirrorCopy } from './mirror-copy.ts'
 
 /** Kafka's default of `delete.retention.ms`. */
 const DELETE_RETENTION_MS = 86_400_000

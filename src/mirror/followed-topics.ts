@@ -1,29 +1,29 @@
 /**
  * Keeps the set of partitions that a mirror fetches in step with the cluster's topics and with the
  * leases of restores. A lease is a file by which a restore keeps the mirror from changing the
- * topics that it reads (mirror/holds.ts).
+ * topics that it reads (mirror/leases.ts).
  */
 import { join } from 'node:path'
-import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
-import type { Cluster } from '../client/cluster.ts'
-import { nameOfPartition } from '../client/place.ts'
-import { refusal } from '../client/refusal.ts'
-import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
+import { type Catalog, type ClusterTopic, readSettings } from '../kafka/client/catalog.ts'
+import type { Cluster } from '../kafka/client/cluster.ts'
+import { nameOfPartition } from '../kafka/client/partition-id.ts'
+import { refusal } from '../kafka/client/refusal.ts'
+import type { ReplicaFetcher } from '../kafka/client/replica-fetcher/replica-fetcher.ts'
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
-import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
-import { namesText } from '../internal-topics/placement/notes.ts'
-import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
-import type { StrayDir } from '../server/topics/folders.ts'
+import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
+import { restoreCommand } from '../kafka/internal-topics/placement/mirror-retired-records.ts'
+import type { StrayDir } from '../server/topics/partition-dirs.ts'
 import { parsePartitionDir } from '../storage/index.ts'
-import type { GroupOffsetCopier } from './commits.ts'
+import type { GroupOffsetCopier } from './group-offset-copier.ts'
 import { Completeness } from './completeness.ts'
-import type { DelayedDeletions } from './deletions.ts'
-import type { MirroredTopic, MirrorDir } from './folder.ts'
-import { MirrorLeases } from './holds.ts'
-import { MirrorCopy } from './partition.ts'
+import type { DelayedDeletions } from './delayed-deletions.ts'
+import type { MirroredTopic, MirrorDir } from './mirror-dir.ts'
+import { MirrorLeases } from './leases.ts'
+import { MirrorCopy } from './mirror-copy.ts'
 import { Removals } from './removals.ts'
-import { EarlierCopies } from './replaced.ts'
-import type { SelectedTopics, MirrorTopicSelection } from './selection.ts'
+import { EarlierCopies } from './earlier-copies.ts'
+import type { SelectedTopics, MirrorTopicSelection } from './topic-selection.ts'
 import type { MirrorLoss } from './losses.ts'
 
 interface FollowedTopicsOptions {

@@ -7,26 +7,29 @@ import { join } from 'node:path'
 import { highest, lowest } from '../base/collections/highest.ts'
 import { KafkatsError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
-import { BatchFetcher } from '../client/batch-fetcher.ts'
-import type { Catalog } from '../client/catalog.ts'
-import type { Cluster } from '../client/cluster.ts'
-import { HIGH_WATERMARK, listOffsets, LOG_START } from '../client/list-offsets.ts'
-import { nameOfPartition } from '../client/place.ts'
-import { isRetriableFetchError } from '../client/replica-fetcher/replica-fetcher.ts'
-import { TopicFetcher } from '../client/topic-fetcher.ts'
-import { ClusterPartition } from '../client/topic-partition.ts'
-import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
-import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { type LostOffsets, lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
+import { BatchFetcher } from '../kafka/client/batch-fetcher.ts'
+import type { Catalog } from '../kafka/client/catalog.ts'
+import type { Cluster } from '../kafka/client/cluster.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_START } from '../kafka/client/list-offsets.ts'
+import { nameOfPartition } from '../kafka/client/partition-id.ts'
+import { isRetriableFetchError } from '../kafka/client/replica-fetcher/replica-fetcher.ts'
+import { TopicFetcher } from '../kafka/client/topic-fetcher.ts'
+import { ClusterPartition } from '../kafka/client/cluster-partition.ts'
+import { OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
+import { readMetadataImage } from '../kafka/internal-topics/metadata/read-metadata-image.ts'
+import {
+  type LostOffsets,
+  lostOffsetsText,
+} from '../kafka/internal-topics/placement/mirror-state.ts'
 import { diskFileSystem, lockLogDir } from '../storage/index.ts'
 import {
   MirrorStateFile,
   type MirrorStateFileOptions,
   compactedAwayLoss,
   OLDER_COPY_HINT,
-} from './account.ts'
-import type { MirrorOrigin } from './folder.ts'
-import { MirrorLeases } from './holds.ts'
+} from './state-file.ts'
+import type { MirrorOrigin } from './mirror-dir.ts'
+import { MirrorLeases } from './leases.ts'
 import { LostSegments } from './lost-segments.ts'
 
 /**

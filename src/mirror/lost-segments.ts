@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
-import type { BatchFetcher } from '../client/batch-fetcher.ts'
-import { GAP_MARK_MODIFIED_MS } from '../internal-topics/placement/compaction.ts'
+import type { BatchFetcher } from '../kafka/client/batch-fetcher.ts'
+import { GAP_MARK_MODIFIED_MS } from '../kafka/internal-topics/placement/compaction.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../records/layout.ts'
 import {

@@ -2,16 +2,16 @@
  * The entry point of the `mirror` command, which keeps a copy of a cluster in a log directory. It
  * validates the options, repairs what the directory has lost, and then runs mirror/mirroring.ts.
  */
-import { readCatalog } from '../client/catalog.ts'
-import { Cluster, type ClusterClientOptions } from '../client/cluster.ts'
+import { readCatalog } from '../kafka/client/catalog.ts'
+import { Cluster, type ClusterClientOptions } from '../kafka/client/cluster.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
-import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { takeLosses } from './account.ts'
-import { containsLogs, MirrorDir, type MirrorOrigin, readMirrorOrigin } from './folder.ts'
+import { byTopicAndNumber } from '../kafka/internal-topics/internal-topics.ts'
+import { readMetadataImage } from '../kafka/internal-topics/metadata/read-metadata-image.ts'
+import { takeLosses } from './state-file.ts'
+import { containsLogs, MirrorDir, type MirrorOrigin, readMirrorOrigin } from './mirror-dir.ts'
 import { repairLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
-import { MirrorTopicSelection } from './selection.ts'
+import { MirrorTopicSelection } from './topic-selection.ts'
 
 export type { MirrorOptions }
 

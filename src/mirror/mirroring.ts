@@ -3,24 +3,27 @@
  * while this loop refreshes the topics and the groups' offsets, stores the progress, and reports
  * lasting problems.
  */
-import { type Catalog, readCatalog } from '../client/catalog.ts'
-import type { Cluster } from '../client/cluster.ts'
-import { clusterError, isClusterError } from '../client/refusal.ts'
-import { isRetriableFetchError, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
+import { type Catalog, readCatalog } from '../kafka/client/catalog.ts'
+import type { Cluster } from '../kafka/client/cluster.ts'
+import { clusterError, isClusterError } from '../kafka/client/refusal.ts'
+import {
+  isRetriableFetchError,
+  ReplicaFetcher,
+} from '../kafka/client/replica-fetcher/replica-fetcher.ts'
 import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
-import { groupNotes, tombstonesText } from '../internal-topics/placement/mirror-state.ts'
-import { namesText } from '../internal-topics/placement/notes.ts'
+import { groupNotes, tombstonesText } from '../kafka/internal-topics/placement/mirror-state.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
-import { GroupOffsetCopier } from './commits.ts'
-import { KeyComparisons } from './comparisons.ts'
-import { DelayedDeletions } from './deletions.ts'
-import type { MirrorDir } from './folder.ts'
+import { GroupOffsetCopier } from './group-offset-copier.ts'
+import { KeyComparisons } from './key-comparisons.ts'
+import { DelayedDeletions } from './delayed-deletions.ts'
+import type { MirrorDir } from './mirror-dir.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import type { MirrorLoss } from './losses.ts'
-import type { MirrorCopy } from './partition.ts'
-import type { MirrorTopicSelection, TopicChoice } from './selection.ts'
+import type { MirrorCopy } from './mirror-copy.ts'
+import type { MirrorTopicSelection, TopicChoice } from './topic-selection.ts'
 
 export interface MirrorOptions extends TopicChoice {
   /** Whether Kafka's internal topics are copied too. */

@@ -1,4 +1,4 @@
-import { namesText } from '../internal-topics/placement/notes.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import { naturalOrder } from '../base/text/natural-order.ts'
 
 /** Gathers what a mirror has removed, so that the retention of many partitions makes one note. */

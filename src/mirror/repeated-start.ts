@@ -6,7 +6,7 @@ import type { Log } from '../storage/index.ts'
 
 /**
  * Whether the fetched records begin with the same record as the mirror's log, timestamp included.
- * That reveals a restore that left no lease in the mirror (mirror/holds.ts), such as one from a
+ * That reveals a restore that left no lease in the mirror (mirror/leases.ts), such as one from a
  * copy of the mirror. Damaged batches give false, and are reported elsewhere.
  */
 export function repeatsStart(log: Log, records: Buffer): boolean {

@@ -1,21 +1,21 @@
 /**
  * Compares the keys of one partition of a mirror with the cluster's, to find out whether the copy
- * of a compacted topic has missed tombstones. mirror/comparisons.ts schedules these comparisons.
+ * of a compacted topic has missed tombstones. mirror/key-comparisons.ts schedules these comparisons.
  */
 import { randomUUID } from 'node:crypto'
 import { highest } from '../base/collections/highest.ts'
 import { LatestOffsets } from '../base/collections/latest-offsets.ts'
 import { indexFrom } from '../base/collections/offset-list.ts'
 import { KafkatsError } from '../base/errors.ts'
-import { BatchFetcher } from '../client/batch-fetcher.ts'
-import type { Cluster } from '../client/cluster.ts'
-import { LAST_STABLE, listOffsets, LOG_START } from '../client/list-offsets.ts'
-import { clusterError, refusal, TopicGoneError } from '../client/refusal.ts'
-import { TopicFetcher } from '../client/topic-fetcher.ts'
-import { ClusterPartition } from '../client/topic-partition.ts'
+import { BatchFetcher } from '../kafka/client/batch-fetcher.ts'
+import type { Cluster } from '../kafka/client/cluster.ts'
+import { LAST_STABLE, listOffsets, LOG_START } from '../kafka/client/list-offsets.ts'
+import { clusterError, refusal, TopicGoneError } from '../kafka/client/refusal.ts'
+import { TopicFetcher } from '../kafka/client/topic-fetcher.ts'
+import { ClusterPartition } from '../kafka/client/cluster-partition.ts'
 import type { Batch } from '../records/batch.ts'
 import type { Log } from '../storage/index.ts'
-import type { MirrorCopy } from './partition.ts'
+import type { MirrorCopy } from './mirror-copy.ts'
 
 /**
  * The most rounds of reading the cluster's partition. The cleaner may replace a record with a newer

@@ -4,13 +4,13 @@
  */
 export type { DecodingOptions } from '../formats/decode/decoding.ts'
 export type { ErrorJson, PartitionError } from '../sources/error-json.ts'
-export type { ExportResult } from '../formats/export/destination.ts'
+export type { ExportResult } from './export/run.ts'
 export type { Finding } from '../sources/finding.ts'
 export { exportRecords, type ExportOptions } from './library/export-records.ts'
 export { groups, type GroupsOptions } from './library/groups.ts'
 export { info } from './library/info.ts'
 export type { OperationOptions, Progress } from '../sources/operation.ts'
-export type { ReadingOptions, WithTopics } from './library/source.ts'
+export type { ReadingOptions, WithTopics } from './library/call-source.ts'
 export {
   type DecodedRecordJson,
   type RecordJson,
@@ -22,7 +22,7 @@ export { recover, type RecoverOptions } from './library/recover.ts'
 export { topics, type TopicsOptions } from './library/topics.ts'
 export { verify, type VerifyOptions } from './library/verify.ts'
 export type { RepairResult } from './repair/result.ts'
-export type { GroupSummary } from './summary/groups.ts'
+export type { GroupSummary } from './groups/list-groups.ts'
 export type { CheckedInfo } from './summary/info.ts'
 export type { BrokerSummary, LogDirSummary } from './summary/replica-sizes.ts'
 export type { ReplicatedTopic, TopicSummary } from './summary/topics.ts'

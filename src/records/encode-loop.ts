@@ -6,7 +6,7 @@
  */
 import { encodeVarint } from '../base/bytes/varint.ts'
 import { Views } from '../base/bytes/views.ts'
-import { findLoops, type Loops } from '../base/platform/loops.ts'
+import { findLoops, type Loops } from '../base/platform/wasm-loops.ts'
 import {
   type InputRows,
   type InputTable,

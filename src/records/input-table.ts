@@ -77,7 +77,7 @@ export class InputTable {
   readonly lines = new Float64Array(MAX_ROWS)
   /**
    * The way in which each row was written in the input, if a schema is to encode it
-   * (formats/input/origin.ts). These objects are opaque to the table.
+   * (formats/input/row-origin.ts). These objects are opaque to the table.
    */
   readonly origins: (object | undefined)[] = []
   /**

@@ -2,8 +2,8 @@
  * Renders the result of the `assign` command, which simulates the rebalances of a consumer group,
  * as a map of partitions for each member.
  */
-import type { Assignment } from '../assignors/assignment.ts'
-import type { GroupChange, SimulatedStep } from '../operations/assign/simulation.ts'
+import type { Assignment } from '../kafka/assignors/assignment.ts'
+import type { GroupChange, SimulatedStep } from '../operations/assign/run.ts'
 import { plural, renderTable, textWidth } from './table.ts'
 
 const HAS = '#'

@@ -2,7 +2,7 @@
  * Renders the results of copying partitions: to a directory, with or without their contents, or
  * into a topic of a cluster.
  */
-import type { CopiedPartition } from '../operations/copy/partition.ts'
+import type { CopiedPartition } from '../operations/copy/copy-partition.ts'
 import type { RedactedPartition } from '../operations/copy/redact.ts'
 import type { SentPartition } from '../operations/copy/sent-offsets.ts'
 import { formatBytes, formatLogOffsets, plural } from './format.ts'

@@ -1,4 +1,4 @@
-import type { ExportResult } from '../formats/export/destination.ts'
+import type { ExportResult } from '../operations/export/run.ts'
 import { formatBytes, plural } from './format.ts'
 import { escapeLine } from '../base/text/escape.ts'
 

@@ -5,7 +5,7 @@
 import { basename, extname } from 'node:path'
 import type { Finding } from '../sources/finding.ts'
 import { formatCount } from './format.ts'
-import { countFindings } from './notes-text.ts'
+import { countFindings } from './verify-notes.ts'
 
 /** A finding as the report lists it, which may stand for several warnings. */
 export interface FoldedFinding extends Finding {

@@ -1,5 +1,5 @@
 import type { ImportDecisions } from '../formats/input/decisions.ts'
-import type { PreviewRecord } from '../formats/input/preview.ts'
+import type { PreviewRecord } from '../operations/import/preview.ts'
 import type { ImportDryRun } from '../operations/import/run.ts'
 import { escapeLine } from '../base/text/escape.ts'
 import { formatTime } from './format.ts'

@@ -1,7 +1,7 @@
 /** Words the lines that the broker logs at its start, after it has opened a log directory. */
 import { type LogManager, parsePartitionDir } from '../storage/index.ts'
 import { formatCount, formatDuration, plural } from './format.ts'
-import { isKafkaInternalTopic } from '../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../kafka/internal-topics/internal-topics.ts'
 
 /** The maximum number of offline logs, and of losses, that get a line each. */
 const MAX_LINES = 50

@@ -1,14 +1,14 @@
 /**
  * Produces the output of a piece, which is a range of a partition that a worker thread turns into
- * output ahead of the command (sources/read/pieces/pieces.ts). This file prints the pieces of
- * `read`, and hands those of `export` to formats/export/exported-pieces.ts.
+ * output ahead of the command (read/pieces/pieces.ts). This file prints the pieces of
+ * `read`, and hands those of `export` to operations/export/export-piece.ts.
  */
 import { escapeLines } from '../base/text/escape.ts'
 import { TextBuffer } from '../base/text/text-buffer.ts'
 import { workerDecoding } from '../formats/decode/decoding.ts'
-import type { ExportJob } from '../formats/export/run.ts'
-import { consume } from '../sources/read/consume.ts'
-import type { MakeOutput, Makers } from '../sources/read/pieces/maker.ts'
+import type { ExportJob } from '../operations/export/write-records.ts'
+import { consume } from '../read/consume.ts'
+import type { MakeOutput, Makers } from '../read/pieces/piece-maker.ts'
 import { isFull, partitionFormat, type PrintJob, type WriteSome } from './record-format.ts'
 
 /**
@@ -20,7 +20,7 @@ export const PIECE_MAKERS: Makers = {
   outputOf: async (job) =>
     job.kind === 'print'
       ? printMaker(job as PrintJob)
-      : (await import('../formats/export/exported-pieces.ts')).pieceExporter(job as ExportJob),
+      : (await import('../operations/export/export-piece.ts')).pieceExporter(job as ExportJob),
 }
 
 /** Returns the function that prints the records of one piece through `write`, and counts them. */

@@ -11,17 +11,17 @@ import {
   partitionColumnsOf,
   writeRecordJson,
   type Encodings,
-} from '../sources/read/record-json.ts'
-import { type DecoderChoice, withDecoder } from '../sources/read/decoder-choice.ts'
-import type { OutputJob } from '../sources/read/pieces/cut.ts'
-import type { PartitionName, SelectedBatch } from '../sources/read/record-pass.ts'
+} from '../read/print/record-json.ts'
+import { type DecoderChoice, withDecoder } from '../read/print/decoder-choice.ts'
+import type { OutputJob } from '../read/pieces/piece-cut.ts'
+import type { PartitionName, SelectedBatch } from '../read/partition/listing-pass.ts'
 import { compileTemplate, loopFormatOf, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
-import { type LoopFormat, printRows, recordsInLoop } from '../sources/read/print-loop.ts'
+import { type LoopFormat, printRows, recordsInLoop } from '../read/print/print-loop.ts'
 import { escapeData, escapeLine } from '../base/text/escape.ts'
-import { type NextView, type RecordView, viewsOfRecords } from '../sources/read/record-view.ts'
-import type { RecordWindow } from '../sources/read/record-window.ts'
-import { windowOf } from '../sources/read/selected-records.ts'
+import { type NextView, type RecordView, viewsOfRecords } from '../read/selection/record-view.ts'
+import type { RecordWindow } from '../read/selection/record-window.ts'
+import { windowOf } from '../read/selection/selected-records.ts'
 
 /**
  * Writes the next records with their newlines, or the next batch in the format `batches`, and

@@ -1,9 +1,9 @@
 import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { encodedPieces, LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { type LoopFormat, templateInLoop } from '../sources/read/print-loop.ts'
-import type { Encoding, Encodings } from '../sources/read/record-json.ts'
-import type { ByteView, RecordView } from '../sources/read/record-view.ts'
+import { type LoopFormat, templateInLoop } from '../read/print/print-loop.ts'
+import type { Encoding, Encodings } from '../read/print/record-json.ts'
+import type { ByteView, RecordView } from '../read/selection/record-view.ts'
 import { writeTime } from './record-text.ts'
 
 /**

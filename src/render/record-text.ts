@@ -1,5 +1,8 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { decodeInternalRecord, type DecodedRecord } from '../internal-topics/internal-records.ts'
+import {
+  decodeInternalRecord,
+  type DecodedRecord,
+} from '../kafka/internal-topics/internal-records.ts'
 import { ByteEscapes, type TextBuffer } from '../base/text/text-buffer.ts'
 import {
   encodedPieces,
@@ -8,10 +11,10 @@ import {
   pieceEscaper,
   textPieces,
 } from '../base/text/text-pieces.ts'
-import type { Encoding, Encodings } from '../sources/read/record-json.ts'
+import type { Encoding, Encodings } from '../read/print/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../base/text/escape.ts'
 import { endOfVisibleUtf8 } from '../base/text/visible-utf8.ts'
-import type { ByteView, RecordContext, RecordView } from '../sources/read/record-view.ts'
+import type { ByteView, RecordContext, RecordView } from '../read/selection/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could

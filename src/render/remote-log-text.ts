@@ -1,4 +1,4 @@
-import type { RemoteLogRecord } from '../protocol/messages/remote-log-records.ts'
+import type { RemoteLogRecord } from '../kafka/protocol/messages/remote-log-records.ts'
 
 /**
  * A record of `__remote_log_metadata` as Kafka's own tool prints it, which is the text of its Java objects.

@@ -3,13 +3,13 @@
  * topic's retention off, so that old records are not deleted at once, and the result then says how
  * to turn it on again.
  */
-import { namesText } from '../internal-topics/placement/notes.ts'
+import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import type {
   ClusterRestore,
   RestoreDamage,
   RestoredOffset,
   RestoredTopic,
-} from '../operations/cluster/restore/result.ts'
+} from '../operations/restore/result.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { formatCount, formatTime, plural } from './format.ts'
 import { configsCommand, placeholderFlags } from './retention-text.ts'

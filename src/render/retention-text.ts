@@ -4,7 +4,7 @@
  */
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { hasWindowsShell } from '../base/platform/user.ts'
-import type { PreviousRetention } from '../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../kafka/internal-topics/placement/destination-configs.ts'
 import { wrap } from './wrap.ts'
 
 const PLACEHOLDERS: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../base/errors.ts'
 import { MAX_NEW_PARTITIONS } from '../base/partition-limit.ts'
-import type { ConfigValues } from '../internal-topics/metadata/image.ts'
+import type { ConfigValues } from '../kafka/internal-topics/metadata/image.ts'
 import { isValidTopicName, parseLogConfig } from '../storage/index.ts'
 import type { InitialTopic } from './broker-options.ts'
 import type { AdminServices } from './services.ts'

@@ -3,8 +3,8 @@
  * the `Nodes` interface, so that they work both on a single node and in a cluster.
  */
 import { ERROR_CODES } from '../base/error-codes.ts'
-import type { MetadataImage, PartitionImage } from '../internal-topics/metadata/image.ts'
-import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
+import type { MetadataImage, PartitionImage } from '../kafka/internal-topics/metadata/image.ts'
+import type { MetadataResponsePartition } from '../kafka/protocol/messages/metadata-response.ts'
 import type { Endpoint } from './network/listener.ts'
 
 /** A broker as it is described to clients. */

@@ -2,7 +2,7 @@
  * Defines the services that request handlers use, and creates those that a single node and a broker
  * in a cluster have in common.
  */
-import type { MirroredContent } from './start/kept-mirror.ts'
+import type { MirroredContent } from './start/served-mirror.ts'
 import type { Steps } from '../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { BrokerOptions } from './broker-options.ts'
@@ -17,7 +17,7 @@ import type {
   MetadataStore,
   NewTopic,
   TopicImage,
-} from '../internal-topics/metadata/image.ts'
+} from '../kafka/internal-topics/metadata/image.ts'
 import type { Nodes } from './nodes.ts'
 import type { ProducerIdManager } from './replicas/producer-id-manager.ts'
 import { type ClientQuotas, clientQuotas } from './quotas/client-quotas.ts'

@@ -19,7 +19,7 @@ import { caseName, SWEEPS, type Sweep } from '../../benchmarks/scale/sweeps.ts'
 import { renderScalePage, renderScaleText } from '../../benchmarks/scale/tables.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { bundledScript } from '../support/folders/bundled-script.ts'
+import { bundledScript } from '../support/dirs/bundled-script.ts'
 import { expectInside } from '../support/picture.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

@@ -11,7 +11,7 @@ import {
 } from '../../benchmarks/serve/results.ts'
 import { renderServePage, renderServeText } from '../../benchmarks/serve/tables.ts'
 import { parseConsumer, parseProducer, parseTransactions } from '../../benchmarks/serve/tools.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')

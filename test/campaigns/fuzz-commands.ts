@@ -5,7 +5,7 @@
  *
  *   node test/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
  *
- * Every second directory is one of `test/support/folders/hostile.ts`, until each has had its turn. The others are those that people
+ * Every second directory is one of `test/support/dirs/hostile.ts`, until each has had its turn. The others are those that people
  * reported (fixtures/cases) and others of the fixtures, changed at random.
  * It exits with 1 if something was reported.
  */
@@ -17,9 +17,9 @@ import { fileURLToPath } from 'node:url'
 import { devBundle } from '../../scripts/dev-bundle.js'
 import { lookingLines } from '../support/command-lines.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
-import { reportedLogDirs } from '../support/folders/faults-over.ts'
-import { HOSTILE, makeHostile } from '../support/folders/hostile.ts'
-import { makeNeighbour } from '../support/folders/neighbours.ts'
+import { reportedLogDirs } from '../support/dirs/faults-over.ts'
+import { HOSTILE, makeHostile } from '../support/dirs/hostile.ts'
+import { makeNeighbour } from '../support/dirs/neighbours.ts'
 
 const DIRS = Number(process.argv[2] ?? 100)
 const SEED = Number(process.argv[3] ?? 1)

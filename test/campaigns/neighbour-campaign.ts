@@ -16,8 +16,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { seededRandom } from '../support/fault-file-system.ts'
-import { faultsOver, reportedLogDirs, rootsIn } from '../support/folders/faults-over.ts'
-import { makeNeighbour } from '../support/folders/neighbours.ts'
+import { faultsOver, reportedLogDirs, rootsIn } from '../support/dirs/faults-over.ts'
+import { makeNeighbour } from '../support/dirs/neighbours.ts'
 
 const DIRS = Number(process.argv[2] ?? 1000)
 const SEED = Number(process.env['SEED'] ?? 1)

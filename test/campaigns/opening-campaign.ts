@@ -26,7 +26,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Engine } from '../interop/engine/differential/engine.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
 import { KafkaOracle, type OracleAnswer, type OracleCommand } from '../support/kafka/oracle.ts'
-import { dirBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/dirs/repaired.ts'
 
 const DIRS = Number(process.argv[2] ?? 20_000)
 const SEED = Number(process.env['SEED'] ?? 1)

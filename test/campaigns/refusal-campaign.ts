@@ -1,5 +1,5 @@
 /**
- * Makes every log directory of the fixtures unfit for work in each way of `test/support/folders/unservable.ts`, lets every command that
+ * Makes every log directory of the fixtures unfit for work in each way of `test/support/dirs/unservable.ts`, lets every command that
  * writes, and a broker, work on a copy, and compares: one that refuses must leave every byte, name and time.
  *
  *   node test/campaigns/refusal-campaign.ts [root ...]      names below fixtures; all unless given
@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { refusalsOf } from '../support/refusals.ts'
-import { HARMS } from '../support/folders/unservable.ts'
+import { HARMS } from '../support/dirs/unservable.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
 const given = process.argv.slice(2)

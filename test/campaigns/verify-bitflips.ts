@@ -5,7 +5,7 @@ import {
   unknowable,
   UNKNOWABLE_REASONS,
   type BitFlip,
-} from '../support/folders/bit-flips.ts'
+} from '../support/dirs/bit-flips.ts'
 
 /**
  * Turns over single bits in the files of a partition that a broker wrote, and prints those that `verify` does not find:

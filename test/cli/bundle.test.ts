@@ -11,7 +11,7 @@ import { SBOM, writeSbom } from '../../scripts/bundle-sbom.ts'
 import DumpIndex from '../../src/commands/dump-index.ts'
 import Segments from '../../src/commands/segments.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PARTITION = join(ROOT, 'fixtures/broker-4.1.0/orders-none-0')
@@ -137,10 +137,10 @@ describe('what is loaded', () => {
   test('for a client.properties: the packages of a login only when it is used', () => {
     const [path = ''] =
       Object.entries(metafile.outputs).find(
-        ([, { entryPoint }]) => entryPoint === 'src/client/client-properties.ts',
+        ([, { entryPoint }]) => entryPoint === 'src/kafka/client/client-properties.ts',
       ) ?? []
     const inputs = [path.split('/').at(-1) ?? '', bundledCommand('mirror')].flatMap(inputsOf)
-    expect(inputs).toContain('src/client/key-stores.ts')
+    expect(inputs).toContain('src/kafka/client/key-stores.ts')
     expect(
       inputs.filter((each) => /\/(@aws-sdk|@smithy|jks-js|node-forge|iam)\//.test(each)),
     ).toEqual([])
@@ -233,7 +233,7 @@ describe('a worker thread', () => {
   test('loads its own modules, not all of the engine', () => {
     for (const [thread, own] of [
       ['worker-verify.js', 'src/operations/verify/worker.ts'],
-      ['worker-stats.js', 'src/operations/summary/stats-worker.ts'],
+      ['worker-stats.js', 'src/operations/stats/worker.ts'],
       ['worker-piece.js', 'src/cli/piece-worker.ts'],
     ] as const) {
       const inputs = inputsOf(thread)

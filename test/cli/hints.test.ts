@@ -20,7 +20,7 @@ import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 

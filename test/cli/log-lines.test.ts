@@ -2,7 +2,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LogLines } from '../../src/cli/log-lines.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 it.each([10_000, -3_600_000])(
   'prints 20 lines and counts the rest, until the clock has moved by %i ms',

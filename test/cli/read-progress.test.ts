@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { replaceProperty, runCommand } from '../support/run-command.ts'
 
 test.each([

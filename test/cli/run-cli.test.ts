@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checksumImplementation } from '../../src/base/bytes/checksum.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { needLinux } from '../support/linux.ts'
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { devBundle } from '../../scripts/dev-bundle.js'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { EXHAUSTIVE } from '../support/part.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

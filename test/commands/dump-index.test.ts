@@ -6,7 +6,7 @@ import DumpIndex from '../../src/commands/dump-index.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { expectedDump } from '../support/expected.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 
 const run = (...argv: string[]): Promise<CommandRun> => runCommand(DumpIndex, argv)

@@ -8,7 +8,7 @@ import type { CheckedInfo, PathInfo } from '../../src/operations/summary/info.ts
 import { parseJsonExact } from '../../src/render/json.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')

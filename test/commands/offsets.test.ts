@@ -5,9 +5,9 @@ import { parseJsonExact } from '../../src/render/json.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import { expectedBatches } from '../support/expected.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
-import { dirBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/dirs/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')

@@ -6,7 +6,7 @@ import Redact from '../../src/commands/redact.ts'
 import Verify from '../../src/commands/verify.ts'
 import { DAMAGES, partitionFixture } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const fixture = (name: string): string => partitionFixture(`broker-4.1.0/${name}`).folder
 const LEGACY = [0, 1].flatMap((magic) =>

@@ -2,13 +2,13 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import Report from '../../src/commands/report.ts'
-import { partitionPicture } from '../../src/operations/report/partition.ts'
+import { partitionPicture } from '../../src/operations/report/partition-picture.ts'
 import { resolvePath, type PartitionPath } from '../../src/sources/locate/resolve-path.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { dirBytes } from '../support/folders/repaired.ts'
+import { dirBytes } from '../support/dirs/repaired.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const PAYMENTS = join(ROOT, 'payments-0')

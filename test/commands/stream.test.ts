@@ -20,7 +20,7 @@ import { canSendfile } from '../../src/storage/transfer/transfer.ts'
 import { copyFixture, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const { folder: ORDERS } = partitionFixture('broker-4.1.0/orders-none-0')
 const { folder: TRIMMED } = partitionFixture('broker-4.1.0/trimmed-0')

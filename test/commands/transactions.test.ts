@@ -9,7 +9,7 @@ import { copyFixture, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { callJson, errorsOf } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
 import { ID, openTransaction } from '../support/server/open-transaction.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 interface Completed {
   readonly producerId: number

@@ -6,9 +6,9 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, test, vi } from 'vitest'
-import { parserWords } from '../../src/cli/flags/typed-words.ts'
+import { parserWords } from '../../src/cli/flags/parser-words.ts'
 import { blocksOf, exampleDir, ROOT, shownCommands } from '../support/shown-commands.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { BIN } from '../support/run-bin.ts'
 
 /** Blocks of docs that `pages.test.ts` does not run: they are run here, or at least read as the command line reads them. */

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { apiByKey } from '../../src/protocol/api-keys.ts'
-import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
+import { apiByKey } from '../../src/kafka/protocol/api-keys.ts'
+import { API_VERSIONS_REQUEST } from '../../src/kafka/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../src/kafka/protocol/messages/api-versions-response.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const PAGE = new URL('../../docs/broker.md', import.meta.url)
 const TABLE = /(?<=<!-- apis:begin -->\n)[\s\S]*?(?=<!-- apis:end -->)/

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 import { shownCommands } from '../support/shown-commands.ts'
 import { BIN } from '../support/run-bin.ts'

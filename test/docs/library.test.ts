@@ -6,7 +6,7 @@ import { run as send } from '../../docs/examples/transfer.ts'
 import * as engine from '../../src/index.ts'
 import * as operations from '../../src/operations/index.ts'
 import * as server from '../../src/server/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { ROOT } from '../support/shown-commands.ts'
 
 test('the example of docs/reference/library.md runs as it stands', () => {

@@ -14,9 +14,9 @@ import {
   ROOT,
   shownCommands,
 } from '../support/shown-commands.ts'
-import { bundledScripts } from '../support/folders/bundled-script.ts'
+import { bundledScripts } from '../support/dirs/bundled-script.ts'
 import { BIN } from '../support/run-bin.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const WITH_EXAMPLE_DATA = [

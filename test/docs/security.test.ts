@@ -5,9 +5,9 @@ import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { lookingLines, lookingLogDirLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
-import { dirState } from '../support/folders/state.ts'
+import { dirState } from '../support/dirs/state.ts'
 import { runLine } from '../support/readers.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
@@ -54,8 +54,8 @@ const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = 
     ['cli/secrets', 'has a line for each flag'],
     ['client/connecting', 'says that the endpoint refuses the client'],
   ],
-  ['Messages also hide a token', ['client/iam', 'hides what a broker repeats']],
-  ['A login to Amazon MSK', ['client/iam', 'never falls back from']],
+  ['Messages also hide a token', ['kafka/client/iam', 'hides what a broker repeats']],
+  ['A login to Amazon MSK', ['kafka/client/iam', 'never falls back from']],
   ['A request never goes around', ['base/platform/http-routes', 'fails at the proxy']],
   ['An address with `SSL://`', ['client/tls-protocol', 'nothing is sent to']],
   [

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { Assignment, GroupAssignment } from '../../src/assignors/assignment.ts'
+import type { Assignment, GroupAssignment } from '../../src/kafka/assignors/assignment.ts'
 import {
   assignClientRanges,
   assignRoundRobin,
   type ClientAssignor,
   type ClientMember,
-} from '../../src/assignors/client.ts'
-import { assignCooperatively, assignSticky } from '../../src/assignors/sticky.ts'
+} from '../../src/kafka/assignors/client.ts'
+import { assignCooperatively, assignSticky } from '../../src/kafka/assignors/sticky.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
 

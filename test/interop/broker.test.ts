@@ -7,7 +7,7 @@ import { PartitionWriter } from '../../src/storage/writer/partition-writer.ts'
 import { Log } from '../../src/storage/index.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { int64, KafkaOracle, type OracleAnswer } from '../support/kafka/oracle.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 /** A record in the form that the Java consumer and kafkats share. */
 interface Seen {

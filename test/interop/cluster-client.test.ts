@@ -6,7 +6,7 @@ import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 /** `append` and `read` against a real Kafka: their output matches the contents of its directories. */
 let broker: KafkaBroker

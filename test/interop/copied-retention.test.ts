@@ -2,7 +2,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { succeeds } from '../support/succeeds.ts'
 

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { skipProxyOnLoopback } from '../support/loopback.ts'
 import { runCommand } from '../support/run-command.ts'
 

@@ -10,7 +10,7 @@ import { readRecords } from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { Log } from '../../src/storage/log/log.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
 /** `--where` and `--latest-per-key` beside DuckDB, which gets the generated records directly. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { succeeds } from '../support/succeeds.ts'
 

@@ -7,7 +7,7 @@ import protobuf from 'protobufjs'
 import { beforeAll, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { TYPE_SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
+import { TYPE_SAMPLE_RECORDS } from '../../src/operations/export/type-passes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -18,8 +18,8 @@ import {
   SCHEMA_PLACES,
   weekOfOrders,
 } from '../support/week-of-orders.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
-import { seededTopic } from '../support/folders/seeded-topic.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
+import { seededTopic } from '../support/dirs/seeded-topic.ts'
 import { SEED } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
 

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { parseJsonExact } from '../../src/base/text/exact-json.ts'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { EXHAUSTIVE, SEED } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 

@@ -6,7 +6,7 @@ import { beforeAll, expect, it } from 'vitest'
 import Report from '../../src/commands/report.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 /** The page of `report` in Debian's Chromium. */
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { runCommand } from '../support/run-command.ts'
 

@@ -12,7 +12,7 @@ import {
   snapshotFileName,
 } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { kafkaOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'

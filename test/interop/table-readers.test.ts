@@ -5,7 +5,7 @@ import { beforeAll, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import { runCommand } from '../support/run-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 type Bytes = string | null
 type Row = readonly [

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import Read from '../../src/commands/read.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { SEED } from '../support/part.ts'

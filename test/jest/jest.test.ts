@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { devBundle } from '../../scripts/dev-bundle.js'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 /** Jest runs the example of docs/test-broker.md, the tests of realm.jest.ts and those of commonjs.jest.cjs, over the bundled library. */
 

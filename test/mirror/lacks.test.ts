@@ -7,9 +7,9 @@ import Mirror from '../../src/commands/mirror.ts'
 import {
   type MirrorState,
   UNKNOWN_STATE,
-} from '../../src/internal-topics/placement/mirror-state.ts'
+} from '../../src/kafka/internal-topics/placement/mirror-state.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'

@@ -12,7 +12,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { addressOf, commit, committed, logsOf, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { addPartitions, deleteTopic, fetchOffsets } from '../support/whole-steps.ts'
 
 const SCHEMA = fileURLToPath(new URL('../../schemas/mirror.json', import.meta.url))

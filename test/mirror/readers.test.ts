@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { CorruptBatchError } from '../../src/base/errors.ts'
-import { MirrorDir } from '../../src/mirror/folder.ts'
+import { MirrorDir } from '../../src/mirror/mirror-dir.ts'
 import { fillGap } from '../../src/mirror/gap.ts'
 import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { readRecords } from '../../src/operations/index.ts'
@@ -16,7 +16,7 @@ import {
   MIRROR_STATE_NAME,
   REPLACED_TOPICS_DIR,
 } from '../../src/storage/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { commit, once, produce, source } from '../support/mirrored.ts'
 import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'

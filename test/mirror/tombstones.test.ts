@@ -6,7 +6,7 @@ import Info from '../../src/commands/info.ts'
 import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
-import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
+import { readMirrorState } from '../../src/kafka/internal-topics/placement/mirror-state.ts'
 import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import {
@@ -15,7 +15,7 @@ import {
   MIRROR_STATE_NAME,
   REPLACED_TOPICS_DIR,
 } from '../../src/storage/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, source } from '../support/mirrored.ts'
 import { part } from '../support/part.ts'

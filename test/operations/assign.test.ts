@@ -5,7 +5,7 @@ import {
   simulate,
   type RebalanceProtocol,
   type SimulatedStep,
-} from '../../src/operations/assign/simulation.ts'
+} from '../../src/operations/assign/run.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const rows = Object.entries(ASSIGNOR_NAMES).flatMap(([protocol, names]) =>

@@ -3,15 +3,15 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
 import { dumpFile, topicOfFile } from '../../src/operations/dump/file.ts'
-import { withDecoder } from '../../src/sources/read/decoder-choice.ts'
-import { dumpTarget } from '../../src/sources/locate/file-target.ts'
+import { withDecoder } from '../../src/read/print/decoder-choice.ts'
+import { dumpTarget } from '../../src/sources/locate/files/dump-target.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { kafkaFormat } from '../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../src/render/dump/ndjson.ts'
 import { textDumpFormat } from '../../src/render/dump/text.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 /** What the decoders of kafka-dump-log.sh print where the recorded broker has no such topic; recorded from Kafka 4.1 and 4.4. */
 

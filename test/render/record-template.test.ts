@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { compileTemplate } from '../../src/render/record-template.ts'
 import type { LogRecord } from '../../src/records/record.ts'
-import { RecordView, type RecordContext } from '../../src/sources/read/record-view.ts'
+import { RecordView, type RecordContext } from '../../src/read/selection/record-view.ts'
 import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 
 const place = { topic: 'orders', partition: 3 }

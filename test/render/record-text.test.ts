@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bytesToText } from '../../src/render/record-text.ts'
 import { recordToText } from '../support/one-record.ts'
-import type { RecordContext } from '../../src/sources/read/record-view.ts'
+import type { RecordContext } from '../../src/read/selection/record-view.ts'
 
 const CONTEXT: RecordContext = {
   timestampType: 'CreateTime',

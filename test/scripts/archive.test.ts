@@ -17,7 +17,7 @@ import { installedDependencies } from '../../scripts/archive/contents.ts'
 import { checkAddons, libatomicFor } from '../../scripts/archive/libraries.ts'
 import { portableNode, TARGETS } from '../../scripts/archive/node.ts'
 import { runChild } from '../../src/cli/child-command.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

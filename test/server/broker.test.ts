@@ -3,30 +3,36 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { InvalidConfigError } from '../../src/base/errors.ts'
 import { ERROR_CODES } from '../../src/base/error-codes.ts'
-import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
-import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE, type PartitionData } from '../../src/protocol/messages/fetch-response.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
-import { LIST_OFFSETS_REQUEST } from '../../src/protocol/messages/list-offsets-request.ts'
-import { LIST_OFFSETS_RESPONSE } from '../../src/protocol/messages/list-offsets-response.ts'
-import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { API_VERSIONS_REQUEST } from '../../src/kafka/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../src/kafka/protocol/messages/api-versions-response.ts'
+import {
+  FETCH_REQUEST,
+  type FetchRequest,
+} from '../../src/kafka/protocol/messages/fetch-request.ts'
+import {
+  FETCH_RESPONSE,
+  type PartitionData,
+} from '../../src/kafka/protocol/messages/fetch-response.ts'
+import { INIT_PRODUCER_ID_REQUEST } from '../../src/kafka/protocol/messages/init-producer-id-request.ts'
+import { INIT_PRODUCER_ID_RESPONSE } from '../../src/kafka/protocol/messages/init-producer-id-response.ts'
+import { LIST_OFFSETS_REQUEST } from '../../src/kafka/protocol/messages/list-offsets-request.ts'
+import { LIST_OFFSETS_RESPONSE } from '../../src/kafka/protocol/messages/list-offsets-response.ts'
+import { METADATA_REQUEST } from '../../src/kafka/protocol/messages/metadata-request.ts'
 import {
   METADATA_RESPONSE,
   type MetadataResponseTopic,
-} from '../../src/protocol/messages/metadata-response.ts'
-import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
+} from '../../src/kafka/protocol/messages/metadata-response.ts'
+import { PRODUCE_REQUEST } from '../../src/kafka/protocol/messages/produce-request.ts'
 import {
   PRODUCE_RESPONSE,
   type PartitionProduceResponse,
-} from '../../src/protocol/messages/produce-response.ts'
-import { NO_BYTES, ZERO_UUID } from '../../src/protocol/reader.ts'
+} from '../../src/kafka/protocol/messages/produce-response.ts'
+import { NO_BYTES, ZERO_UUID } from '../../src/kafka/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../src/server/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 
 const API_VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }

@@ -6,7 +6,7 @@ import { CorruptBatchError } from '../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { type Broker, startBroker } from '../../src/server/index.ts'
-import { temporaryDir } from '../support/folders/temporary.ts'
+import { temporaryDir } from '../support/dirs/temporary.ts'
 import { callJson, type JsonObject } from '../support/protocol/json-requests.ts'
 import { connected, served } from '../support/server/served.ts'
 

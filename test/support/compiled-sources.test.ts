@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { compileChanges } from './compiled-sources.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 
 test('only a changed source is compiled again, and a removed one leaves no module', async () => {
   const [src, out] = [temporaryDir(), temporaryDir()]

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseJsonExact } from '../../src/render/json.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 
 /** The directory `fixtures`, absolute; its README describes what is in it. */
 export const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))

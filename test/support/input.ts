@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream'
 import type { ImportFormat } from '../../src/formats/input/format-names.ts'
-import { type TextOptions, textRecords } from '../../src/formats/input/formats.ts'
+import { type TextOptions, textRecords } from '../../src/formats/input/text-formats.ts'
 import { Input } from '../../src/formats/input/input.ts'
-import type { RecordGroups } from '../../src/formats/input/record.ts'
+import type { RecordGroups } from '../../src/formats/input/record-groups.ts'
 import { type InputRecord, type InputRows, InputTable } from '../../src/records/input-table.ts'
 
 /** A record of an input, in memory of its own. */

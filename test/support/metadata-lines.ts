@@ -1,9 +1,9 @@
-import { recordVersion } from '../../src/internal-topics/metadata/record-version.ts'
-import { metadataLevel } from '../../src/internal-topics/metadata/releases.ts'
-import { snapshotRecords } from '../../src/internal-topics/metadata/snapshot-records.ts'
-import type { MetadataState } from '../../src/internal-topics/metadata/state.ts'
-import { messageToJson } from '../../src/protocol/message-json.ts'
-import { METADATA_RECORDS } from '../../src/protocol/messages/metadata-records.ts'
+import { recordVersion } from '../../src/kafka/internal-topics/metadata/record-version.ts'
+import { metadataLevel } from '../../src/kafka/internal-topics/metadata/releases.ts'
+import { snapshotRecords } from '../../src/kafka/internal-topics/metadata/snapshot-records.ts'
+import type { MetadataState } from '../../src/kafka/internal-topics/metadata/metadata-state.ts'
+import { messageToJson } from '../../src/kafka/protocol/message-json.ts'
+import { METADATA_RECORDS } from '../../src/kafka/protocol/messages/metadata-records.ts'
 
 /** What a snapshot of a state holds, a record a line as Kafka's converters print it. */
 export function metadataLines(state: MetadataState): string[] {

@@ -1,10 +1,10 @@
 import { vi } from 'vitest'
 import { runTasks } from '../../src/base/platform/work-ahead.ts'
 import { PIECE_MAKERS } from '../../src/render/printed-pieces.ts'
-import { pieceSize } from '../../src/sources/read/pieces/cut.ts'
-import type { PieceResult } from '../../src/sources/read/pieces/job.ts'
-import { PieceMaker } from '../../src/sources/read/pieces/maker.ts'
-import { type PieceOrder, PiecePool } from '../../src/sources/read/pieces/pool.ts'
+import { pieceSize } from '../../src/read/pieces/piece-cut.ts'
+import type { PieceResult } from '../../src/read/pieces/job.ts'
+import { PieceMaker } from '../../src/read/pieces/piece-maker.ts'
+import { type PieceOrder, PiecePool } from '../../src/read/pieces/pool.ts'
 import { PartitionWalk } from '../../src/sources/scan/partition-walk.ts'
 
 /**

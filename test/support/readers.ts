@@ -26,7 +26,7 @@ import Topics from '../../src/commands/topics.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import Verify from '../../src/commands/verify.ts'
 import { KafkatsError } from '../../src/base/errors.ts'
-import { METADATA_DIR_NAME } from '../../src/internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../src/kafka/internal-topics/metadata/metadata-log.ts'
 import {
   exportRecords,
   groups,
@@ -42,7 +42,7 @@ import type { RecordJson } from '../../src/operations/library/read-records.ts'
 import { removesRecords } from '../../src/operations/repair/result.ts'
 import { stringify } from '../../src/render/json.ts'
 import { FIXTURES } from './fixtures.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 import { type CommandRun, runCommand, shellWords } from './run-command.ts'
 import { adopt } from './whole-steps.ts'
 

@@ -8,9 +8,9 @@ import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { messageOf } from '../../src/base/platform/system-errors.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { dirState } from './folders/state.ts'
+import { dirState } from './dirs/state.ts'
 import { runCommand, type CommandRun } from './run-command.ts'
-import { HARMS, partitionsIn, type Harm } from './folders/unservable.ts'
+import { HARMS, partitionsIn, type Harm } from './dirs/unservable.ts'
 
 /** `reindex` also fails if it has rebuilt other files and left the log damaged, and then says so. */
 const refusal = ({ exitStatus, stdout, stderr }: CommandRun): string | undefined =>

@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 import { type CommandRun, runCommand } from './run-command.ts'
 
 const EXTENSIONS = { avro: 'avsc', protobuf: 'proto', 'json-schema': 'json' }

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, afterEach } from 'vitest'
 import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 import { EXHAUSTIVE } from './part.ts'
 import './released-frames.ts'
 

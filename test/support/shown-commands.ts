@@ -12,8 +12,8 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { BIN } from './run-bin.ts'
 import { runCommand, shellWords } from './run-command.ts'
-import { EXAMPLE_DIRECTORIES, writeExampleDirectory } from './folders/example-data.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { EXAMPLE_DIRECTORIES, writeExampleDirectory } from './dirs/example-data.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SHELL_CHARACTERS = /["'\\|<>;&$*?`(){}]/

@@ -1,11 +1,17 @@
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../src/internal-topics/internal-topics.ts'
+import {
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../src/kafka/internal-topics/internal-topics.ts'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import { GroupCoordinator } from '../../src/server/groups/coordinator.ts'
 import { emptyImage } from '../../src/server/metadata/apply-change.ts'
-import type { MetadataImage, MetadataStore } from '../../src/internal-topics/metadata/image.ts'
+import type {
+  MetadataImage,
+  MetadataStore,
+} from '../../src/kafka/internal-topics/metadata/image.ts'
 import { MemoryMetadataStore } from '../../src/server/metadata/memory-metadata-store.ts'
 import { ReplicaManager } from '../../src/server/replicas/replica-manager.ts'
 import type { PartitionAppendResult } from '../../src/server/replicas/replica-appender.ts'
@@ -23,7 +29,7 @@ import {
 import { LogManager, type ConfigProperties } from '../../src/storage/index.ts'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { ManualClock } from './manual-clock.ts'
-import { temporaryDir } from './folders/temporary.ts'
+import { temporaryDir } from './dirs/temporary.ts'
 
 /** Appends that stop after so many, as those of a process that was killed. */
 export class MortalReplicas extends ReplicaManager {

@@ -1,6 +1,6 @@
-import type { CoordinatorRecord } from '../../src/protocol/coordinator-record.ts'
+import type { CoordinatorRecord } from '../../src/kafka/protocol/coordinator-record.ts'
 import { complete } from '../../src/server/transactions/transitions.ts'
-import { TRANSACTIONS_TOPIC } from '../../src/internal-topics/internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../src/kafka/internal-topics/internal-topics.ts'
 import { readTransaction } from '../../src/server/transactions/records.ts'
 import { isPrepared, type Transaction } from '../../src/server/transactions/transaction.ts'
 import type { TransactionHarness } from './transaction-harness.ts'

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { Kafka, logLevel, Partitioners, type Producer, type Transaction } from 'kafkajs'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { seededRandom } from './fault-file-system.ts'
-import { appendCopies } from './folders/metadata-topic.ts'
-import { temporaryDir } from './folders/temporary.ts'
-import { ServedDir } from './server/served-folder.ts'
+import { appendCopies } from './dirs/metadata-topic.ts'
+import { temporaryDir } from './dirs/temporary.ts'
+import { ServedDir } from './server/served-log-dir.ts'
 
 export const TOPIC = 'payments'
 export const PARTITIONS = [0, 1, 2, 3]

@@ -1,6 +1,6 @@
 /** Work that the product does in steps, run to its end. */
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
-import type { TopicImage } from '../../src/internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../src/kafka/internal-topics/metadata/image.ts'
 import { adoptInSteps, type Adoption, type AdoptOptions } from '../../src/server/adopt/adopt.ts'
 import type { GroupCoordinator } from '../../src/server/groups/coordinator.ts'
 import type { TopicManager } from '../../src/server/topics/topic-manager.ts'

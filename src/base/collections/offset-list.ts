@@ -1,4 +1,4 @@
-import { countWhile } from './count-while.ts'
+import { countWhile } from './binary-search.ts'
 
 const MAX_DELTA = 0xffffn
 

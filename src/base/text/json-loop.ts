@@ -2,7 +2,7 @@
  * Calls the JSON scanner of the WebAssembly module (`packages/loops/json.c`), which is the fast
  * path of base/text/json-fields.ts.
  */
-import { findLoops, type Loops } from '../platform/loops.ts'
+import { findLoops, type Loops } from '../platform/wasm-loops.ts'
 
 /**
  * A buffer that holds many values. Its bytes up to `end` are unchanged as long as `generation` is.

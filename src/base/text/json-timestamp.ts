@@ -1,4 +1,4 @@
-import { hasBytesAt } from '../bytes/is-at.ts'
+import { hasBytesAt } from '../bytes/has-bytes-at.ts'
 import { parseDateTime } from './date-time.ts'
 import { BACKSLASH, BLANK, COLON, COMMA, stringAt } from './json-scan.ts'
 

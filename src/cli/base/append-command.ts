@@ -1,6 +1,6 @@
 /**
  * The base class of the commands that write records: `append`, `import` and `copy`. It starts the
- * append to a directory (operations/append/folder.ts and operations/append/root.ts), and reports
+ * append to a directory (operations/append/partition-dir.ts and operations/append/log-dir.ts), and reports
  * the outcome. The records come from a feed, which is a function that pushes them into a sink
  * (operations/append/sink.ts).
  */
@@ -9,7 +9,7 @@ import { isStdin } from '../../formats/input/input.ts'
 import type { AppendContext } from '../../operations/append/context.ts'
 import { withoutBatches } from '../../operations/append/dry-run.ts'
 import type { AppendedTotals, FeedOutcome } from '../../operations/append/sink.ts'
-import { rollBackEarlierRun, journalKeyOf } from '../../operations/append/take-back.ts'
+import { rollBackEarlierRun, journalKeyOf } from '../../operations/append/all-or-nothing.ts'
 import { appendText } from '../../render/append-text.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import type { ErrorJson } from '../../sources/error-json.ts'

@@ -1,4 +1,4 @@
-import type { DumpEvent } from '../../operations/dump/held-partition.ts'
+import type { DumpEvent } from '../../operations/dump/pinned-partition.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'

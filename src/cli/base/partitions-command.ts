@@ -18,7 +18,7 @@ import {
   type FaultOf,
   PartitionDeletedError,
   waitOnListing,
-} from '../../sources/locate/live-partition.ts'
+} from '../../sources/locate/partition/live-partition.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'

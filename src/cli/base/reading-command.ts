@@ -1,6 +1,6 @@
 import { remoteFlags } from '../flags/remote.ts'
 import { BaseCommand } from './base-command.ts'
-import type { CommandLine } from '../flags/roles.ts'
+import type { CommandLine } from '../flags/value-roles.ts'
 
 /**
  * The base class of the commands that only read their positional arguments. Those paths may

@@ -3,7 +3,7 @@
  * `truncate`, `compact`, `retain`, `erase` and `restore`. All of these count as repairs here. A
  * repair is first planned as a dry run, and its plan has the same type as its result. The classes
  * turn flags into `RepairOptions`, ask the user before records are lost, and print the results. The
- * work itself is in operations/repair/run.ts.
+ * work itself is in operations/repair/run-repair.ts.
  */
 import { Args } from '@oclif/core'
 import { dirname } from 'node:path'
@@ -16,8 +16,8 @@ import {
   type TopicSettings,
   topicSettings,
   withheldText,
-} from '../../sources/locate/topic-settings.ts'
-import { ConsumerImpact } from '../../operations/groups/consequences.ts'
+} from '../../sources/locate/partition/topic-settings.ts'
+import { ConsumerImpact } from '../../operations/groups/consumer-impact.ts'
 import {
   hasWork,
   type RepairResult,
@@ -28,10 +28,14 @@ import {
   closeRepairOptions,
   openRepairOptions,
   type RepairOptions,
-} from '../../operations/repair/run.ts'
+} from '../../operations/repair/run-repair.ts'
 import { ensureAccepted } from '../../operations/repair/planned-losses.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
-import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
+import type {
+  EachObservers,
+  OneOrList,
+  RepairObservers,
+} from '../../operations/repair/each-partition.ts'
 import { isHealthy, repairSummary } from '../../render/repair/summary.ts'
 import { repairText, type RepairTextOptions } from '../../render/repair/result.ts'
 import { settingsText } from '../../render/repair/settings.ts'
@@ -226,7 +230,7 @@ export abstract class PartitionRepairCommand<
   /**
    * Prints the configs that decide the repair, before anything is done. It also notes each withheld
    * default that would decide otherwise. A default of the broker or the cluster is withheld if
-   * applying it could remove more records (sources/locate/topic-settings.ts).
+   * applying it could remove more records (sources/locate/partition/topic-settings.ts).
    */
   #printSettings(decide: () => RepairOptions['config'], known: TopicSettings): void {
     let settings: RepairOptions['config'] | undefined

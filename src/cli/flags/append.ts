@@ -7,14 +7,14 @@ import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { Destination } from '../../operations/append/destination.ts'
-import type { PartitionAppendOptions } from '../../operations/append/folder.ts'
+import type { PartitionAppendOptions } from '../../operations/append/partition-dir.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import {
   destinationOf,
   classifyFreelyNamed,
   isPartitionName,
   refuseTopicInLog,
-} from '../../sources/locate/destination.ts'
+} from '../../sources/locate/destinations/append-destination.ts'
 import { isFileOnDisk } from '../../sources/mount/store-paths.ts'
 import { PARTITIONERS } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'

@@ -5,7 +5,7 @@ import {
   columnKindsOf,
   isDecodedKind,
 } from '../../formats/export/column-kinds.ts'
-import { EXPORT_FORMATS, type ExportFormat } from '../../formats/export/destination.ts'
+import { EXPORT_FORMATS, type ExportFormat } from '../../operations/export/run.ts'
 import {
   COLUMN_KINDS,
   type ColumnKind,

@@ -5,7 +5,7 @@
  */
 import { Flags } from '@oclif/core'
 import { isPairDecoder, PAIR_DECODERS, type PairDecoder } from '../../formats/decode/decoding.ts'
-import { DECODER_CHOICES, type DecoderChoice } from '../../sources/read/decoder-choice.ts'
+import { DECODER_CHOICES, type DecoderChoice } from '../../read/print/decoder-choice.ts'
 
 /** `--decoder` for `read` and `dump`, which can also decode Kafka's internal topics. */
 export const decoderFlag = Flags.option({

@@ -1,8 +1,13 @@
 import { Args, Flags } from '@oclif/core'
 import { decodeEncodedText } from '../../formats/encoding.ts'
-import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
-import { isWanted, RecordFilter, type WantedBytes, wantedText } from '../../sources/read/filter.ts'
-import { parsePattern } from '../../sources/read/pattern.ts'
+import { parseCondition } from '../../read/where/condition-syntax.ts'
+import {
+  isWanted,
+  RecordFilter,
+  type WantedBytes,
+  wantedText,
+} from '../../read/filter/record-filter.ts'
+import { parsePattern } from '../../read/filter/pattern.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
 import { type DecoderFlags, decodingOptionsOf } from './value-decoder.ts'

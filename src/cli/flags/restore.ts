@@ -4,7 +4,7 @@
  */
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { RestorePlanOptions } from '../../operations/cluster/restore/plan.ts'
+import type { RestorePlanOptions } from '../../operations/restore/restore-plan.ts'
 import { connectionFlags } from './cluster.ts'
 import { throughputFlag, timeFlag } from './common.ts'
 import { parseConfig } from './parse.ts'

@@ -2,7 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { RecordEncoding } from '../../formats/encode/record-encoding.ts'
-import { sourceTopicOf } from '../../formats/input/partitions.ts'
+import { sourceTopicOf } from '../../operations/import/partition-filter.ts'
 import type { Destination } from '../../operations/append/destination.ts'
 
 /**

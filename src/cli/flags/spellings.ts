@@ -3,7 +3,7 @@ import { commaList } from '../../base/text/comma-list.ts'
 /**
  * The table of flags that people type in place of ours: those of kcat and of Kafka's tools, and
  * obvious guesses. A row is either an alias, which is rewritten into our own flags before parsing
- * (cli/flags/typed-words.ts), or a hint for the error about the unknown flag
+ * (cli/flags/parser-words.ts), or a hint for the error about the unknown flag
  * (cli/flags/usage-hint.ts). A command's own flag always wins, and otherwise the first matching row
  * applies.
  */

@@ -6,7 +6,7 @@
 import type { Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseS3Url } from '../../sources/mount/store-paths.ts'
-import type { CommandLine } from './roles.ts'
+import type { CommandLine } from './value-roles.ts'
 
 type Parsed = CommandLine & Pick<Interfaces.ParserOutput, 'metadata'>
 

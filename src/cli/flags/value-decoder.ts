@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { DECODERS } from '../../formats/decode/decoder.ts'
+import { DECODERS } from '../../formats/decode/named-decoders.ts'
 import { type DecodingOptions, withPartDecoders } from '../../formats/decode/decoding.ts'
 
 /**

@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../../base/platform/system-errors.ts'
 import type { OutputPath } from '../../formats/output/output-path.ts'
-import { Inputs } from '../../sources/locate/inputs.ts'
+import { Inputs } from '../../sources/locate/destinations/inputs.ts'
 import { filesOfFlags } from '../flags/named-files.ts'
 import { serveFlags } from '../flags/serve.ts'
 import type { LogLines } from '../log-lines.ts'

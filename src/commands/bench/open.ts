@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { BenchCommand } from '../../cli/bench/command.ts'
+import { BenchCommand } from '../../cli/bench/bench-command.ts'
 import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { sizeFlag } from '../../cli/flags/common.ts'
 import { DIR_STATES, type BenchResult } from '../../operations/bench/run.ts'

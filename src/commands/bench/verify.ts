@@ -1,4 +1,4 @@
-import { ReadingBenchCommand } from '../../cli/bench/command.ts'
+import { ReadingBenchCommand } from '../../cli/bench/bench-command.ts'
 import type { BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchVerify extends ReadingBenchCommand {

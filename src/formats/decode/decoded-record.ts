@@ -1,10 +1,10 @@
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
-import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
-import { type ColumnType, TypedValue } from './column-type.ts'
+import { RecordView, type ViewedRecord } from '../../read/selection/record-view.ts'
+import { type ColumnType, TypedValue } from './types/column-type.ts'
 import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-text.ts'
 
 /**
- * A key or value that was decoded in WebAssembly (formats/decode/decode-loop.ts), or undefined if
+ * A key or value that was decoded in WebAssembly (formats/decode/loop/decode-loop.ts), or undefined if
  * it was not decoded.
  */
 type LoopPart = JsonValue | TypedValue | undefined

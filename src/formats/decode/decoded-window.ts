@@ -2,21 +2,21 @@
  * Decodes a window, which is a table with the records of several batches. Avro and Protobuf become
  * JSON here, so the code that prints, filters and fills columns needs to know only JSON.
  *
- * Most rows are decoded by the loop in WebAssembly (formats/decode/decode-loop.ts), which follows a
+ * Most rows are decoded by the loop in WebAssembly (formats/decode/loop/decode-loop.ts), which follows a
  * plan, a compiled schema. The decoders in TypeScript read the first record of each schema and
  * every record that the loop declines, so only they look up schemas and report errors.
  */
 import type { LogRecord } from '../../records/record.ts'
-import type { RecordFilter } from '../../sources/read/filter.ts'
-import type { RecordView } from '../../sources/read/record-view.ts'
-import { RecordWindow } from '../../sources/read/record-window.ts'
-import { TypedValue } from './column-type.ts'
-import { findDecodeLoop, TEXT_FORM } from './decode-loop.ts'
+import type { RecordFilter } from '../../read/filter/record-filter.ts'
+import type { RecordView } from '../../read/selection/record-view.ts'
+import { RecordWindow } from '../../read/selection/record-window.ts'
+import { TypedValue } from './types/column-type.ts'
+import { findDecodeLoop, TEXT_FORM } from './loop/decode-loop.ts'
 import { DecodedRecord } from './decoded-record.ts'
-import { DecodedRows, typesJsonOf } from './decoded-rows.ts'
+import { DecodedRows, typesJsonOf } from './loop/decoded-rows.ts'
 import { JsonValue, TypedJson } from './json-text.ts'
-import { PlanChoice } from './plan-choice.ts'
-import type { Plan } from './plan.ts'
+import { PlanChoice } from './loop/plan-choice.ts'
+import type { Plan } from './loop/plan.ts'
 import { type PendingWork, type RecordDecoder, untilDone } from './record-decoder.ts'
 
 /**

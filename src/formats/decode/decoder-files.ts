@@ -9,7 +9,7 @@ export async function decoderFiles(options: DecodingOptions): Promise<string[]> 
   const modules = decoderModules(options)
   const schemas = [keySchema, valueSchema].filter((path) => typeof path === 'string')
   if (schemas.length === 0) return modules
-  const { schemaFiles } = await import('./schemas.ts')
+  const { schemaFiles } = await import('./schemas/schema-source.ts')
   // The name of a Protobuf message may follow the path.
   const paths = new Set(schemas.flatMap((path) => [path, path.replace(/#[^#]*$/, '')]))
   return [...modules, ...[...paths].flatMap(schemaFiles)]

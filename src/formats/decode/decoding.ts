@@ -5,27 +5,27 @@
  */
 import { basename } from 'node:path'
 import { findFile } from '../../base/platform/file-identity.ts'
-import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
-import { readsSchemas } from '../../sources/read/key-schemas.ts'
-import type { PartitionSource } from '../../sources/read/record-source.ts'
+import type { Decoding, DecodingMessage } from '../../read/decoding.ts'
+import { readsSchemas } from '../../read/latest/key-schemas.ts'
+import type { PartitionSource } from '../../read/partition-source.ts'
 import {
   findBinaryKeys,
   findDeclaredType,
   type FindDeclaredType,
   findTypeOfEnds,
   type PartDecoder,
-} from './declared-types.ts'
-import { decoderOf, findDecoderModule } from './decoder.ts'
-import { namesSchema } from './schema-ids.ts'
+} from './types/declared-types.ts'
+import { decoderOf, findDecoderModule } from './named-decoders.ts'
+import { namesSchema } from './schemas/ids.ts'
 import { decoderHint, keepsText } from './decoder-hint.ts'
-import { DecoderCache } from './findings.ts'
+import { DecoderCache } from './decoder-cache.ts'
 import { withImpliedDecoders } from './implied-decoders.ts'
 import { keyIdentityOf } from './key-identity.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
-import { decodedSource, type DecoderFactory } from './source.ts'
+import { decodedSource, type DecoderFactory } from './decoded-source.ts'
 import type { PartitionDecoders } from './record-decoder.ts'
-import { findDebeziumTableWrapper } from './table-source.ts'
-import { truncationCheck } from './truncations.ts'
+import { findDebeziumTableWrapper } from './connect/debezium-table.ts'
+import { truncationCheck } from './connect/debezium-truncations.ts'
 
 /**
  * The options that choose how keys and values are decoded. Their names are those of the flags of
@@ -95,7 +95,7 @@ type Part = 'key' | 'value'
 
 /**
  * A `Decoding` that can also find the column types for an export
- * (formats/decode/declared-types.ts).
+ * (formats/decode/types/declared-types.ts).
  */
 export interface TypedDecoding extends Decoding {
   /** @param stored the partitions with all their records, before any selection */

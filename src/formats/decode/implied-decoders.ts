@@ -1,5 +1,5 @@
-import { readsSchemas } from '../../sources/read/key-schemas.ts'
-import { decoderOfSchemas } from './schema-type.ts'
+import { readsSchemas } from '../../read/latest/key-schemas.ts'
+import { decoderOfSchemas } from './schemas/schema-type.ts'
 
 /** The options of decoding that decide which decoders are used. */
 interface DecoderChoices {

@@ -1,4 +1,4 @@
-import { hasBytesAt } from '../../base/bytes/is-at.ts'
+import { hasBytesAt } from '../../base/bytes/has-bytes-at.ts'
 import { afterString, afterValue, QUOTE, stringAt } from '../../base/text/json-scan.ts'
 
 /** The start of a member that an object does not have. */

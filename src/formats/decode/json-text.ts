@@ -8,8 +8,8 @@ import { compactJson } from '../../base/text/compact-json.ts'
 import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { LETTER_N, QUOTE } from '../../base/text/json-scan.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
-import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
-import { LosslessNumber, parseJsonLossless } from './long-numbers.ts'
+import { type ColumnType, TypedValue, typeOfValue } from './types/column-type.ts'
+import { LosslessNumber, parseJsonLossless } from './lossless-numbers.ts'
 
 /**
  * Returns a decoded value as one line of JSON. Integers keep all their digits, bytes become a
@@ -61,7 +61,7 @@ export class JsonValue {
 }
 
 /**
- * A typed value that was decoded in WebAssembly (formats/decode/decode-loop.ts). `range` locates
+ * A typed value that was decoded in WebAssembly (formats/decode/loop/decode-loop.ts). `range` locates
  * its JSON in the table of decoded rows.
  */
 export class TypedJson extends TypedValue {

@@ -1,7 +1,7 @@
 import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
-import type { RecordView } from '../../sources/read/record-view.ts'
+import type { RecordView } from '../../read/selection/record-view.ts'
 import { jsonTextOf } from './json-text.ts'
-import { parseJsonLossless } from './long-numbers.ts'
+import { parseJsonLossless } from './lossless-numbers.ts'
 
 /**
  * Returns the bytes by which `--latest-per-key` compares a decoded key. They consist of its text

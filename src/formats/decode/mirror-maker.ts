@@ -1,7 +1,7 @@
 /** Decodes the keys and values of MirrorMaker 2's internal topics. */
 import { Reader } from '../../base/bytes/reader.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { type ColumnType, TypedValue } from './column-type.ts'
+import { type ColumnType, TypedValue } from './types/column-type.ts'
 
 export const MIRROR_MAKER_DECODERS = ['checkpoints', 'offset-syncs', 'heartbeats'] as const
 

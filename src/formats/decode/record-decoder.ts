@@ -9,16 +9,16 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
-import type { RecordFilter } from '../../sources/read/filter.ts'
-import type { PartitionName } from '../../sources/read/record-pass.ts'
-import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
-import type { TypedValue } from './column-type.ts'
+import type { RecordFilter } from '../../read/filter/record-filter.ts'
+import type { PartitionName } from '../../read/partition/listing-pass.ts'
+import { WrongRecordsError } from '../../read/wrong-records-error.ts'
+import type { TypedValue } from './types/column-type.ts'
 import type { DecodedRecord } from './decoded-record.ts'
-import type { DecompressionLimit } from './glue.ts'
+import type { DecompressionLimit } from './schemas/glue.ts'
 import { decodedBytesOf } from './json-text.ts'
-import type { FindPlanRule } from './plan.ts'
-import { NoSchemasError, SchemaRegistryError } from './registry-error.ts'
-import { namesSchema, schemaIdJson } from './schema-ids.ts'
+import type { FindPlanRule } from './loop/plan.ts'
+import { NoSchemasError, SchemaRegistryError } from './schemas/errors.ts'
+import { namesSchema, schemaIdJson } from './schemas/ids.ts'
 
 /** The second argument of a decoder, which describes where the bytes come from. */
 export interface DecoderContext {
@@ -38,7 +38,7 @@ export interface DecoderContext {
 export interface Decoder {
   (bytes: Buffer, context: DecoderContext, limit: DecompressionLimit): unknown
   /**
-   * Present if WebAssembly can take over the decoding of similar records (formats/decode/plan.ts).
+   * Present if WebAssembly can take over the decoding of similar records (formats/decode/loop/plan.ts).
    */
   readonly findPlanRule?: FindPlanRule | undefined
 }

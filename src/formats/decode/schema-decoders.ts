@@ -5,24 +5,24 @@
  */
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import { SCHEMAS_PARTITION } from '../../kafka/internal-topics/internal-topics.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { avroColumnType, avroDecoder } from './avro.ts'
-import type { NoteOnce } from './findings.ts'
-import { type FramedBytes, isGuid, unframe } from './framing.ts'
-import { hasGlueHeader, unframeGlue } from './glue.ts'
+import { avroColumnType, avroDecoder } from './avro/decoder.ts'
+import type { NoteOnce } from './decoder-cache.ts'
+import { type FramedBytes, isGuid, unframe } from './schemas/framing.ts'
+import { hasGlueHeader, unframeGlue } from './schemas/glue.ts'
 import { decodeJson } from './json-text.ts'
-import type { Dialect } from './logical-types.ts'
-import { planOfSchema } from './plan-choice.ts'
-import { protobufTypes } from './protobuf.ts'
-import { framedProtobufDecoder } from './protobuf-framing.ts'
-import { NoSchemasError } from './registry-error.ts'
-import type { Schema } from '../../schema-types/schema.ts'
-import { secondIdCheck } from './schema-ids.ts'
-import { type DecoderOptions, type SchemaLocation, schemaLocations } from './schema-places.ts'
-import { schemaTypeOf } from './schema-type.ts'
-import { type SchemaFormat, subjectTypes } from './subject-types.ts'
-import type { Decoder, DecoderFactory } from './source.ts'
+import type { Dialect } from './types/logical-types.ts'
+import { planOfSchema } from './loop/plan-choice.ts'
+import { protobufTypes } from './protobuf/decoder.ts'
+import { framedProtobufDecoder } from './protobuf/framing.ts'
+import { NoSchemasError } from './schemas/errors.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { secondIdCheck } from './schemas/ids.ts'
+import { type DecoderOptions, type SchemaLocation, schemaLocations } from './schemas/locations.ts'
+import { schemaTypeOf } from './schemas/schema-type.ts'
+import { type SchemaFormat, subjectTypes } from './types/subject-types.ts'
+import type { Decoder, DecoderFactory } from './decoded-source.ts'
 
 /**
  * Decodes a key or value with one compiled schema. `whole` is the stored bytes, including any
@@ -74,7 +74,7 @@ export async function schemaDecoders(
       const own = type ?? schemaTypeOf(found)
       if (own === 'AVRO') return [await withLenientAvro(found, (it) => avroColumnType(it, dialect))]
       if (own === 'PROTOBUF') return protobufTypes(found, message, seen.messages)
-      return (await import('./json-schema-type.ts')).JSON_SCHEMA.typesOf(found, seen)
+      return (await import('./types/json-schema-type.ts')).JSON_SCHEMA.typesOf(found, seen)
     },
   }
   const typesOf: DecoderFactory['typesOf'] = async (source, subject) => {
@@ -96,7 +96,7 @@ async function withLenientAvro<T>(
     return await use(schema)
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
-    const { avroSchema } = await import('../../schema-types/avro/schema.ts')
+    const { avroSchema } = await import('../../kafka/schema-types/avro/schema.ts')
     return use({ ...schema, text: avroSchema(schema, schema.references).text() })
   }
 }

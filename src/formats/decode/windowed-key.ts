@@ -1,5 +1,5 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { type ColumnType, TypedValue } from './column-type.ts'
+import { type ColumnType, TypedValue } from './types/column-type.ts'
 import { decodedBytesOf, jsonTextOf, typedValueOf } from './json-text.ts'
 import { type Decoder, isPromiseLike } from './record-decoder.ts'
 

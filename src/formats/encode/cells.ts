@@ -6,7 +6,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
 import { in24Hours, YearLastDates } from '../input/dates.ts'
-import { quotedExcerpt } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record-groups.ts'
 import { Mismatch } from './mismatch.ts'
 import {
   BOOLEANS,

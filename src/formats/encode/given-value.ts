@@ -5,8 +5,8 @@
  * of each kind becomes a note that tells the user what was assumed
  * (formats/encode/part-encoder.ts).
  */
-import { shortName } from '../../schema-types/short-name.ts'
-import { isRecord } from '../../schema-types/is-record.ts'
+import { shortName } from '../../kafka/schema-types/short-name.ts'
+import { isRecord } from '../../kafka/schema-types/is-record.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import type { Mismatch } from './mismatch.ts'
 
@@ -90,7 +90,7 @@ export class GivenValue {
 
   /**
    * Records the type names that the input record's `valueType` or `keyType` field gives for a node
-   * and its descendants. `names` is that field, parsed; formats/decode/avro-type-names.ts describes
+   * and its descendants. `names` is that field, parsed; formats/decode/avro/type-names.ts describes
    * its form.
    *
    * @returns Whether the value has every member and item that `names` refers to.

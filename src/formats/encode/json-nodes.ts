@@ -17,7 +17,7 @@ import {
   stringAt,
 } from '../../base/text/json-scan.ts'
 import { MAX_JSON_DEPTH } from '../input/limits.ts'
-import { quotedExcerpt } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record-groups.ts'
 import { Mismatch } from './mismatch.ts'
 
 export type JsonNodeKind = 'null' | 'boolean' | 'number' | 'string' | 'list' | 'object'

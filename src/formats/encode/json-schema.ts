@@ -1,6 +1,6 @@
 import type { ErrorObject } from 'ajv'
-import type { Schema } from '../../schema-types/schema.ts'
-import { quotedList } from '../input/record.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { quotedList } from '../input/record-groups.ts'
 import { stepsOf, typesOfJsonSchema } from './json-schema-types.ts'
 import { ROOT } from './json-nodes.ts'
 import { compileJsonSchema } from './json-validator.ts'

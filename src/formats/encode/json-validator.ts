@@ -1,10 +1,10 @@
 import type { Ajv, AnySchema, Options, ValidateFunction } from 'ajv'
-import { bundledSchema } from '../../schema-types/json/bundle.ts'
-import { draftOf, validatorOf } from '../../schema-types/json/drafts.ts'
-import type { JsonNode } from '../../schema-types/json/parse.ts'
-import { parseSchema } from '../../schema-types/parsed-schema.ts'
-import type { Schema } from '../../schema-types/schema.ts'
-import { quotedExcerpt } from '../input/record.ts'
+import { bundledSchema } from '../../kafka/schema-types/json/bundle.ts'
+import { draftOf, validatorOf } from '../../kafka/schema-types/json/drafts.ts'
+import type { JsonNode } from '../../kafka/schema-types/json/parse.ts'
+import { parseSchema } from '../../kafka/schema-types/parse-schema.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { quotedExcerpt } from '../input/record-groups.ts'
 import { findPattern, type Pattern } from './json-patterns.ts'
 import { Mismatch } from './mismatch.ts'
 import { parseScaledDecimal, rescaled } from './numbers.ts'
@@ -19,7 +19,7 @@ export interface CompiledJsonSchema {
 /**
  * Compiles a JSON Schema into a validator, with Ajv, which is loaded on demand. If Ajv refuses the
  * schema as it is, it gets the bundled form that our registry's parser makes
- * (schema-types/json/bundle.ts). Throws if that fails too.
+ * (kafka/schema-types/json/bundle.ts). Throws if that fails too.
  */
 export async function compileJsonSchema(
   schema: Schema,

@@ -5,7 +5,7 @@
  */
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
-import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
+import { CONFLUENT_DECIMAL } from '../../kafka/schema-types/protobuf/built-in-imports.ts'
 import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { decimalOf, digitCountOf, floatOf, sizedIntegerOf, twosComplement } from './numbers.ts'

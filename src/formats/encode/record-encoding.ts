@@ -5,8 +5,8 @@
  */
 import { nameFinder } from '../../base/text/name-like.ts'
 import type { InputRows } from '../../records/input-table.ts'
-import type { InputSchemas } from '../input/columns.ts'
-import { withoutRepeatedNotes, type RecordGroup } from '../input/record.ts'
+import type { InputSchemas } from '../input/column-layout.ts'
+import { withoutRepeatedNotes, type RecordGroup } from '../input/record-groups.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { chooseSchema, type SchemaChoice, type SchemaOptions } from './chosen-schema.ts'
 import { PartEncoder } from './part-encoder.ts'

@@ -3,12 +3,12 @@ import {
   contextOf,
   type RegisteredSchema,
   type SchemaReference,
-} from '../../internal-topics/schemas/registered-schemas.ts'
-import type { Schema } from '../../schema-types/schema.ts'
-import { parseSchema } from '../../schema-types/parsed-schema.ts'
-import { Registry, RegistryRefusal } from '../decode/registry.ts'
-import { SchemaRegistryError } from '../decode/registry-error.ts'
-import { quotedExcerpt } from '../input/record.ts'
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { parseSchema } from '../../kafka/schema-types/parse-schema.ts'
+import { Registry, RegistryRefusal } from '../decode/schemas/registry.ts'
+import { SchemaRegistryError } from '../decode/schemas/errors.ts'
+import { quotedExcerpt } from '../input/record-groups.ts'
 import { isSameSchema, type SchemaWithId, type Subjects } from './subjects.ts'
 
 interface Version extends RegisteredSchema {

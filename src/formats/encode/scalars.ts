@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { LETTER_T } from '../../base/text/json-scan.ts'
 import { exactBytesOf } from '../input/json/record-fields.ts'
-import { quotedList } from '../input/record.ts'
+import { quotedList } from '../input/record-groups.ts'
 import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'

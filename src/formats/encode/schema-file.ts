@@ -1,6 +1,6 @@
-import type { Schema } from '../../schema-types/schema.ts'
-import { schemaTypeOf } from '../decode/schema-type.ts'
-import { schemasInFiles } from '../decode/schemas.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { schemaTypeOf } from '../decode/schemas/schema-type.ts'
+import { schemasInFiles } from '../decode/schemas/schema-source.ts'
 
 /**
  * The paths of Protobuf's well-known imports. Projects often have copies of these files, but

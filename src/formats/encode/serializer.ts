@@ -2,7 +2,7 @@
  * The interface that the serializers of Avro, Protobuf and JSON Schema implement. An append with a
  * schema uses it to encode keys and values.
  */
-import { quotedList } from '../input/record.ts'
+import { quotedList } from '../input/record-groups.ts'
 import type { RowBuffer } from '../input/row-buffer.ts'
 import type { GivenValue } from './given-value.ts'
 import { Mismatch } from './mismatch.ts'

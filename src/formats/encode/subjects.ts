@@ -1,6 +1,6 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import type { Schema } from '../../schema-types/schema.ts'
-import { parseSchema } from '../../schema-types/parsed-schema.ts'
+import type { Schema } from '../../kafka/schema-types/schema.ts'
+import { parseSchema } from '../../kafka/schema-types/parse-schema.ts'
 
 /**
  * The subjects of a schema registry, in which an append looks up its schemas. They come from the

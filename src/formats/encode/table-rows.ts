@@ -4,7 +4,7 @@
  * hold, and converts text cells to the fields' types.
  */
 import { nameFinder } from '../../base/text/name-like.ts'
-import type { TableOrigin } from '../input/origin.ts'
+import type { TableOrigin } from '../input/row-origin.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { Cells, takesText } from './cells.ts'
 import { type JsonNodes, ROOT } from './json-nodes.ts'

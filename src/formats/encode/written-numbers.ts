@@ -1,4 +1,4 @@
-import { quotedExcerpt } from '../input/record.ts'
+import { quotedExcerpt } from '../input/record-groups.ts'
 import { Mismatch } from './mismatch.ts'
 
 /** A decimal mark. */

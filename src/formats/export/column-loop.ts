@@ -3,11 +3,11 @@
  * values into the values and the definition and repetition levels of Parquet's leaf columns. It is
  * the fast path of `TypedColumn`, which handles in TypeScript any row that the loop declines.
  */
-import { type Loops, newLoops } from '../../base/platform/loops.ts'
+import { type Loops, newLoops } from '../../base/platform/wasm-loops.ts'
 import { JsonLoop } from '../../base/text/json-loop.ts'
-import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
+import { type ColumnType, MAX_PRECISION } from '../decode/types/column-type.ts'
 import type { JsonValue } from '../decode/json-text.ts'
-import { plainValuesOf } from './loop-values.ts'
+import { plainValuesOf } from './column-loop-values.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
 /**

@@ -1,4 +1,9 @@
-import { columnCount, type ColumnType, MAX_COLUMNS, MAX_FIELDS } from '../decode/column-type.ts'
+import {
+  columnCount,
+  type ColumnType,
+  MAX_COLUMNS,
+  MAX_FIELDS,
+} from '../decode/types/column-type.ts'
 import { unitName } from './time-conversion.ts'
 
 /**

@@ -19,8 +19,8 @@ import {
   LARGE_BYTES,
   pieceEscaper,
 } from '../../base/text/text-pieces.ts'
-import type { Encoding } from '../../sources/read/record-json.ts'
-import { ByteView } from '../../sources/read/record-view.ts'
+import type { Encoding } from '../../read/print/record-json.ts'
+import { ByteView } from '../../read/selection/record-view.ts'
 
 /** The character between the cells of a row: a comma in CSV, and a tab in TSV. */
 export type Delimiter = ',' | '\t'

@@ -14,11 +14,11 @@ import {
   QUOTE,
 } from '../../base/text/json-scan.ts'
 import type { TextBuffer } from '../../base/text/text-buffer.ts'
-import { ByteView, type RecordView } from '../../sources/read/record-view.ts'
-import { type ColumnType, TypedValue } from '../decode/column-type.ts'
+import { ByteView, type RecordView } from '../../read/selection/record-view.ts'
+import { type ColumnType, TypedValue } from '../decode/types/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { findJsonRange, JsonValue } from '../decode/json-text.ts'
-import { typeWithJson } from '../decode/json-type.ts'
+import { typeWithJson } from '../decode/types/inferred-type.ts'
 import type { CsvCells } from './csv-cells.ts'
 import {
   fieldTypeOf,

@@ -1,6 +1,6 @@
 import { TextBuffer } from '../../base/text/text-buffer.ts'
-import type { PartitionColumns } from '../../sources/read/record-json.ts'
-import { ByteView, type RecordView } from '../../sources/read/record-view.ts'
+import type { PartitionColumns } from '../../read/print/record-json.ts'
+import { ByteView, type RecordView } from '../../read/selection/record-view.ts'
 import type { ColumnKinds } from './column-kinds.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
 import { DecodedCsvColumns } from './csv-fields.ts'
@@ -14,7 +14,7 @@ import {
   TOMBSTONE_COLUMN,
   UNDECODED_COLUMNS,
   withTextPieces,
-} from './row.ts'
+} from './export-writer.ts'
 
 /** The settings of {@link csvTableWriter} as plain data, which can be sent to a worker thread. */
 export interface CsvTableJob extends CsvExportOptions {

@@ -13,10 +13,14 @@ import {
   stringAt,
 } from '../../base/text/json-scan.ts'
 import type { TextBuffer } from '../../base/text/text-buffer.ts'
-import type { TimeType } from '../../sources/read/time-type.ts'
-import { anyColumnTest, type ColumnType, type RecordColumnType } from '../decode/column-type.ts'
+import type { TimeType } from '../../read/where/time-type.ts'
+import {
+  anyColumnTest,
+  type ColumnType,
+  type RecordColumnType,
+} from '../decode/types/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
-import { exactNumberAt } from '../decode/json-type.ts'
+import { exactNumberAt } from '../decode/types/inferred-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 import {
   type Conversion,

@@ -8,11 +8,11 @@ import {
   writeHeadersJson,
   type Encodings,
   type PartitionColumns,
-} from '../../sources/read/record-json.ts'
-import { ByteView, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
+} from '../../read/print/record-json.ts'
+import { ByteView, type RecordContext, type RecordView } from '../../read/selection/record-view.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
 import { NamedSchemas } from './named-schemas.ts'
-import { exportColumnsOf, textWriter, type ExportWriter } from './row.ts'
+import { exportColumnsOf, textWriter, type ExportWriter } from './export-writer.ts'
 
 export interface CsvExportOptions {
   readonly encodings: Encodings

@@ -1,6 +1,6 @@
 /**
  * Tracks the column types of the decoded keys and values of an export, and widens them record by
- * record. formats/export/type-passes.ts explains how an export guesses the types and corrects the
+ * record. operations/export/type-passes.ts explains how an export guesses the types and corrects the
  * guess.
  */
 import { isUtf8 } from 'node:buffer'
@@ -12,12 +12,12 @@ import {
   TypedValue,
   unifiedType,
   withColumnsOf,
-} from '../decode/column-type.ts'
-import type { DeclaredType } from '../decode/declared-types.ts'
+} from '../decode/types/column-type.ts'
+import type { DeclaredType } from '../decode/types/declared-types.ts'
 import { findJsonRange } from '../decode/json-text.ts'
-import { typeWithValue } from '../decode/json-type.ts'
-import type { RecordView } from '../../sources/read/record-view.ts'
-import { INFINITE_NANOS, parseNanos, UNIT_NANOS } from '../../sources/read/time-type.ts'
+import { typeWithValue } from '../decode/types/inferred-type.ts'
+import type { RecordView } from '../../read/selection/record-view.ts'
+import { INFINITE_NANOS, parseNanos, UNIT_NANOS } from '../../read/where/time-type.ts'
 import { mayOverflow, typeWithoutOverflow } from './time-conversion.ts'
 
 export type Part = 'key' | 'value'
@@ -49,7 +49,7 @@ export const NO_TYPES: DecodedTypes = {
 }
 
 /**
- * Adds the columns of a part's declared type (formats/decode/declared-types.ts), so that exports of
+ * Adds the columns of a part's declared type (formats/decode/types/declared-types.ts), so that exports of
  * other records get the same columns. A part with schemas also gets the column for undecoded bytes,
  * because any export may have such a record.
  */

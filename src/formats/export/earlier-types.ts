@@ -3,8 +3,8 @@
  * a file to a directory, the new file gets at least the columns of the previous one.
  */
 import type { SchemaElement, SchemaTree } from 'hyparquet'
-import { readsSchemas } from '../../sources/read/key-schemas.ts'
-import type { TimeType } from '../../sources/read/time-type.ts'
+import { readsSchemas } from '../../read/latest/key-schemas.ts'
+import type { TimeType } from '../../read/where/time-type.ts'
 import {
   columnCount,
   type ColumnType,
@@ -13,11 +13,11 @@ import {
   NULL_TYPE,
   recordType,
   unifiedType,
-} from '../decode/column-type.ts'
+} from '../decode/types/column-type.ts'
 import type { DecodedTypes, Part } from './decoded-types.ts'
 import type { ParquetDescription } from './description.ts'
 import { leafType } from './leaf-types.ts'
-import { UNDECODED_COLUMNS } from './row.ts'
+import { UNDECODED_COLUMNS } from './export-writer.ts'
 
 /**
  * The column kinds of Parquet's physical types. An INT64 counts as `integer`, so that a later

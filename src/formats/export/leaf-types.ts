@@ -1,5 +1,5 @@
 /**
- * Maps each column type of decoded values (formats/decode/column-type.ts) to a Parquet type, and to
+ * Maps each column type of decoded values (formats/decode/types/column-type.ts) to a Parquet type, and to
  * the functions that append a value to such a column.
  */
 import type { SchemaElement } from 'hyparquet'
@@ -8,11 +8,11 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { hasEscapes, LETTER_T, numberAt, stringAt } from '../../base/text/json-scan.ts'
-import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
+import { type ColumnType, MAX_PRECISION } from '../decode/types/column-type.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
-import { exactNumberAt } from '../decode/json-type.ts'
-import { parseJsonLossless } from '../decode/long-numbers.ts'
-import { ByteView } from '../../sources/read/record-view.ts'
+import { exactNumberAt } from '../decode/types/inferred-type.ts'
+import { parseJsonLossless } from '../decode/lossless-numbers.ts'
+import { ByteView } from '../../read/selection/record-view.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
 /**

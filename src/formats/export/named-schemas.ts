@@ -1,4 +1,4 @@
-import type { RecordView } from '../../sources/read/record-view.ts'
+import type { RecordView } from '../../read/selection/record-view.ts'
 import type { Part } from './decoded-types.ts'
 
 const MEMBERS = { key: /,"key(?:SchemaId|Decoder)":/, value: /,"value(?:SchemaId|Decoder)":/ }

@@ -1,11 +1,11 @@
-import { type LoopFormat, printRows, recordsInLoop } from '../../sources/read/print-loop.ts'
+import { type LoopFormat, printRows, recordsInLoop } from '../../read/print/print-loop.ts'
 import {
   jsonLineStartOf,
   writeRecordJson,
   type Encodings,
   type PartitionColumns,
-} from '../../sources/read/record-json.ts'
-import { textWriter, type ExportWriter } from './row.ts'
+} from '../../read/print/record-json.ts'
+import { textWriter, type ExportWriter } from './export-writer.ts'
 
 /**
  * Returns the writer of an NDJSON export, whose lines are the same as those of `read --format

@@ -1,6 +1,6 @@
 import { ByteStrings } from '../../base/bytes/byte-strings.ts'
 import { asDataView } from '../../base/bytes/views.ts'
-import { RleEncoder } from './parquet-runs.ts'
+import { RleEncoder } from './parquet-rle.ts'
 
 /**
  * If a page begins with this many values that are all new, the column is assumed to hold unique

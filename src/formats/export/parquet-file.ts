@@ -20,7 +20,7 @@ const STRUCT_TYPE = 12
  * the end.
  *
  * A worker thread has its own instance, in which it writes the row groups of a piece, a range of a
- * partition (sources/read/pieces/pieces.ts). The main thread adds them with {@link join}.
+ * partition (read/pieces/pieces.ts). The main thread adds them with {@link join}.
  *
  * Format: https://parquet.apache.org/docs/file-format/
  */

@@ -1,12 +1,12 @@
 /**
  * Decides the size of Parquet's row groups. A read is divided into pieces, which are ranges of a
- * partition that worker threads can export (sources/read/pieces/pieces.ts). A worker writes whole
+ * partition that worker threads can export (read/pieces/pieces.ts). A worker writes whole
  * row groups, so a group ends where a piece does, and the pieces are sized to fill one group each.
  *
  * The size is estimated from the exported rows, because decoders and filters can make them many
  * times smaller than the stored records. The "fill" of some rows is their share of a full group.
  */
-import { pieceSize } from '../../sources/read/pieces/cut.ts'
+import { pieceSize } from '../../read/pieces/piece-cut.ts'
 
 /**
  * The maximum number of rows and of bytes of a row group, which is held in memory until it is

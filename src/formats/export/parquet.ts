@@ -1,13 +1,13 @@
 /**
  * Writes records as the rows of a Parquet table: it defines the columns, and decides where row
  * groups end. Worker threads can write the row groups of a piece, which is a range of a partition
- * (sources/read/pieces/pieces.ts). A "part" is the key or the value.
+ * (read/pieces/pieces.ts). A "part" is the key or the value.
  */
 import type { KeyValue, RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
-import type { PartitionColumns } from '../../sources/read/record-json.ts'
-import { ByteView, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
+import type { PartitionColumns } from '../../read/print/record-json.ts'
+import { ByteView, type RecordContext, type RecordView } from '../../read/selection/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES, typeMismatchError } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
 import { timestampElement } from './leaf-types.ts'
@@ -15,7 +15,12 @@ import { NamedSchemas } from './named-schemas.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
 import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, RowGroupPieceSizer } from './parquet-groups.ts'
-import { exportColumnsOf, type Column, type ExportWriter, UNDECODED_COLUMNS } from './row.ts'
+import {
+  exportColumnsOf,
+  type Column,
+  type ExportWriter,
+  UNDECODED_COLUMNS,
+} from './export-writer.ts'
 import { type FieldNulls, TypedColumn } from './typed-column.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { type CsvExportOptions, csvWriter } from './csv.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
-import { type ExportWriter, withTextPieces } from './row.ts'
+import { type ExportWriter, withTextPieces } from './export-writer.ts'
 
 /** The settings of a text writer as plain data, which can be sent to a worker thread. */
 export interface TextJob extends CsvExportOptions {

@@ -9,13 +9,13 @@ import {
   parseNanos,
   type TimeType,
   UNIT_NANOS,
-} from '../../sources/read/time-type.ts'
+} from '../../read/where/time-type.ts'
 import {
   anyColumnTest,
   type ColumnType,
   JSON_TYPE,
   type RecordColumnType,
-} from '../decode/column-type.ts'
+} from '../decode/types/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
 /**

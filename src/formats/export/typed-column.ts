@@ -1,7 +1,7 @@
 import type { SchemaElement } from 'hyparquet'
 import assert from 'node:assert'
 import { afterValue, LETTER_N, OPEN_LIST } from '../../base/text/json-scan.ts'
-import { type ColumnType, type RecordColumnType, TypedValue } from '../decode/column-type.ts'
+import { type ColumnType, type RecordColumnType, TypedValue } from '../decode/types/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { JsonValue, TypedJson } from '../decode/json-text.ts'
 import { type ColumnLoop, findColumnLoop, type ColumnLoopField } from './column-loop.ts'

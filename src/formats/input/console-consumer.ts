@@ -2,7 +2,7 @@
 import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
-import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
+import type { Encoding, Encodings } from '../../read/print/record-json.ts'
 import {
   BETWEEN_HEADERS,
   checkHeaders,
@@ -11,8 +11,8 @@ import {
   keyForm,
 } from './console-headers.ts'
 import { decodeBytes } from '../encoding.ts'
-import { setNextOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
-import { atLine, NO_HEADERS } from './record.ts'
+import { setNextOrigin, type OriginOptions, withoutSchemaIds } from './row-origin.ts'
+import { atLine, NO_HEADERS } from './record-groups.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
-import { quotedExcerpt } from './record.ts'
+import { quotedExcerpt } from './record-groups.ts'
 
 export const DATE_ORDERS = ['dmy', 'mdy'] as const
 

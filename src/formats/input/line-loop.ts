@@ -3,7 +3,7 @@
  * splits input lines into keys and values. TypeScript handles every line that the loop leaves.
  */
 import type { Views } from '../../base/bytes/views.ts'
-import { findLoops, type Loops } from '../../base/platform/loops.ts'
+import { findLoops, type Loops } from '../../base/platform/wasm-loops.ts'
 import { type InputTable, RANGE_ENTRIES_PER_ROW } from '../../records/input-table.ts'
 
 /** The functions that `lines.c` exports. */

@@ -8,8 +8,8 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
 import { findLineLoop, type LineLoop } from './line-loop.ts'
-import { setNextOrigin, type OriginOptions } from './origin.ts'
-import { InvalidLineError, quotedExcerpt } from './record.ts'
+import { setNextOrigin, type OriginOptions } from './row-origin.ts'
+import { InvalidLineError, quotedExcerpt } from './record-groups.ts'
 import {
   CARRIAGE_RETURN,
   LINE_END,

@@ -1,6 +1,6 @@
 import type { InputName } from '../../records/input-place.ts'
 import { type InputRecord, InputTable } from '../../records/input-table.ts'
-import type { RecordGroup } from './record.ts'
+import type { RecordGroup } from './record-groups.ts'
 
 /**
  * Lets an input reader fill one `InputTable` repeatedly, and yields the rows of each filling. The

@@ -4,14 +4,14 @@ import { compactJson } from '../../base/text/compact-json.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
-import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
+import type { Encoding, Encodings } from '../../read/print/record-json.ts'
 import {
   missingColumnError,
   type ChosenField,
   type ColumnChoice,
   type Layout,
   layoutOf,
-} from './columns.ts'
+} from './column-layout.ts'
 import { YearLastDates } from './dates.ts'
 import { decodedError, type PartDecoderNames } from './decoded-parts.ts'
 import type { ImportDecisions } from './decisions.ts'
@@ -25,9 +25,9 @@ import {
   type OriginOptions,
   type TableOrigin,
   withoutSchemaIds,
-} from './origin.ts'
+} from './row-origin.ts'
 import { type PathColumn, withPathColumns } from './path-columns.ts'
-import { quotedList, NO_HEADERS, quotedExcerpt } from './record.ts'
+import { quotedList, NO_HEADERS, quotedExcerpt } from './record-groups.ts'
 import type { Row } from './row.ts'
 import { TimeColumn } from './time-column.ts'
 import type { TimeUnit } from './timestamp.ts'
@@ -94,7 +94,7 @@ const JSON_NULL = Buffer.from('null')
 
 /**
  * Converts the rows of one input table to records, so that CSV, JSON and Parquet follow the same
- * rules. The table's `Layout` (formats/input/columns.ts) says which columns become the key, the
+ * rules. The table's `Layout` (formats/input/column-layout.ts) says which columns become the key, the
  * value, the timestamp and the headers. All methods throw InvalidArgumentError for input that they
  * refuse.
  */

@@ -10,7 +10,12 @@ import type { InputTable } from '../../records/input-table.ts'
 import { CharsetError, UTF8_MARK, Utf8Converter } from '../../base/text/charset.ts'
 import type { Input } from './input.ts'
 import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
-import { withInputName, InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
+import {
+  withInputName,
+  InvalidLineError,
+  type RecordGroup,
+  type RecordGroups,
+} from './record-groups.ts'
 import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a

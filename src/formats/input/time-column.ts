@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { ColumnChoice, Layout } from './columns.ts'
+import type { ColumnChoice, Layout } from './column-layout.ts'
 import type { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { InvalidLineError, quotedExcerpt } from './record.ts'
+import { InvalidLineError, quotedExcerpt } from './record-groups.ts'
 import type { Row } from './row.ts'
 import { cellTimestampOf, timeTextOf, type TimeUnit } from './timestamp.ts'
 

@@ -3,7 +3,7 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
 import type { YearLastDates } from './dates.ts'
-import { quotedExcerpt } from './record.ts'
+import { quotedExcerpt } from './record-groups.ts'
 import type { Row } from './row.ts'
 
 export const TIME_UNITS = ['s', 'ms', 'us', 'ns'] as const

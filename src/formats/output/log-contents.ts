@@ -8,7 +8,11 @@ import { constants, gunzipSync } from 'node:zlib'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { findEntry, ifReachable } from '../../base/platform/file-identity.ts'
 import { isGzip } from '../../base/bytes/signatures.ts'
-import { findSuffix, looksLikeText, splitKafkaFileName } from '../../sources/locate/file-kind.ts'
+import {
+  findSuffix,
+  looksLikeText,
+  splitKafkaFileName,
+} from '../../sources/locate/files/file-kind.ts'
 import { isArchive } from '../../sources/objects/archive-magic.ts'
 import { ReadOnlyFile } from '../../sources/objects/read-only-mount.ts'
 import { isZeroBytes } from '../../storage/index.ts'

@@ -10,9 +10,9 @@ import {
   ifReachable,
   inRealDirectory,
 } from '../../base/platform/file-identity.ts'
-import { RESTORED_NAME } from '../../sources/locate/backup-manifests.ts'
-import { isRedpandaName } from '../../sources/locate/below.ts'
-import { FIXED_NAMES } from '../../sources/locate/file-target.ts'
+import { RESTORED_NAME } from '../../sources/locate/partition/backup-manifests.ts'
+import { isRedpandaName } from '../../sources/locate/nested-log-dirs.ts'
+import { FIXED_NAMES } from '../../sources/locate/files/dump-target.ts'
 import { lacksSegments } from '../../sources/mount/store-paths.ts'
 import {
   EPOCHS_SUFFIX,

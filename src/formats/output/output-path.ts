@@ -7,7 +7,7 @@ import {
   inRealDirectory,
   linkChain,
 } from '../../base/platform/file-identity.ts'
-import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
+import { inputError, type Inputs } from '../../sources/locate/destinations/inputs.ts'
 import {
   diskFileSystem,
   isLogDir,

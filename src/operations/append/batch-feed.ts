@@ -8,14 +8,14 @@ import { batchAt } from '../../records/batches.ts'
 import type { BatchAppender, Log } from '../../storage/index.ts'
 import type { Input } from '../../formats/input/input.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
-import { BatchSplitter, type GroupSize } from './batches.ts'
+import { BatchSplitter, type GroupSize } from './batch-splitter.ts'
 import { sizeAhead, writeEpochsAhead } from './epochs-ahead.ts'
-import type { PartitionFeed } from './folder.ts'
+import type { PartitionFeed } from './partition-dir.ts'
 import type { ThroughputLimit } from './throughput.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
 /**
- * Returns a feed for `appendToPartitionDir` (operations/append/folder.ts) that appends the batches
+ * Returns a feed for `appendToPartitionDir` (operations/append/partition-dir.ts) that appends the batches
  * of the files without encoding them again. Each batch is one append to the log, which validates it
  * as the role `options.as` would.
  */

@@ -4,7 +4,7 @@
  */
 import { KafkatsError } from '../../base/errors.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
-import { originFinder } from './exported-rows.ts'
+import { originFinder } from './row-origins.ts'
 import { type FeedPreview, walkFeed } from './sink.ts'
 
 /**

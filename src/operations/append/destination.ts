@@ -1,16 +1,16 @@
 /** The places to which `append`, `import` and `copy` can write, and the way into those on disk. */
 import { dirname } from 'node:path'
-import type { ClusterClientOptions } from '../../client/cluster.ts'
-import { redpandaNote } from '../../sources/locate/below.ts'
+import type { ClusterClientOptions } from '../../kafka/client/cluster.ts'
+import { redpandaNote } from '../../sources/locate/nested-log-dirs.ts'
 import type { AppendContext } from './context.ts'
 import { isDryRun } from './dry-run.ts'
-import { appendToPartitionDir, type PartitionAppendOptions } from './folder.ts'
+import { appendToPartitionDir, type PartitionAppendOptions } from './partition-dir.ts'
 import type { PartitionChooser } from './partition-chooser.ts'
 import { RetentionError } from './retention-limits.ts'
-import { appendToLogDir, type PartitionCount, type LogDirAppendOptions } from './root.ts'
+import { appendToLogDir, type PartitionCount, type LogDirAppendOptions } from './log-dir.ts'
 import type { AppendedTotals, FeedOutcome, FeedPreview, RecordFeed } from './sink.ts'
 import { hasStoredLimit } from './stored-retention.ts'
-import { allOrNothing } from './take-back.ts'
+import { allOrNothing } from './all-or-nothing.ts'
 
 /** A topic of a running cluster, or one of its partitions. */
 interface ClusterPartitions extends ClusterClientOptions {

@@ -8,7 +8,7 @@ import type { Input } from '../../formats/input/input.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { EpochEntry, Log } from '../../storage/index.ts'
-import type { GroupSize } from './batches.ts'
+import type { GroupSize } from './batch-splitter.ts'
 
 /** Appending this many bytes takes about as long as writing one entry of the checkpoint file. */
 const BYTES_PER_EPOCH = 256

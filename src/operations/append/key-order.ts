@@ -4,7 +4,7 @@ import type { InvalidInputError } from '../../base/errors.ts'
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import { partitionDirName } from '../../storage/index.ts'
-import { hashOfRow, originFinder } from './exported-rows.ts'
+import { hashOfRow, originFinder } from './row-origins.ts'
 import { misplacedRecord } from './partitioner.ts'
 
 /**

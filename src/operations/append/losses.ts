@@ -1,5 +1,5 @@
 /**
- * Finds the offsets that a log has lost, before an append opens it (operations/append/leader.ts).
+ * Finds the offsets that a log has lost, before an append opens it (operations/append/open-as-leader.ts).
  * Opening can remove the indexes and snapshots that prove such a loss, and new records could then
  * reuse the lost offsets, so the user must accept it first.
  */

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
+import { inputError, type Inputs } from '../../sources/locate/destinations/inputs.ts'
 import {
   diskFileSystem as fs,
   isFolder,

@@ -1,4 +1,4 @@
-import { GatedSink } from './holding-sink.ts'
+import { GatedSink } from './gated-sink.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import type { ThroughputLimit } from './throughput.ts'
 

@@ -9,12 +9,12 @@
  * preview is a second reading of the input (operations/append/sink.ts).
  */
 import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
-import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
-import { InvalidLineError } from '../../formats/input/record.ts'
+import type { ConfiguredPartitioner } from '../../kafka/client/client-settings.ts'
+import { InvalidLineError } from '../../formats/input/record-groups.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
-import { RowOrigins, hashOfRow, originFinder } from './exported-rows.ts'
-import { type RowGate, GatedSink } from './holding-sink.ts'
+import { RowOrigins, hashOfRow, originFinder } from './row-origins.ts'
+import { type RowGate, GatedSink } from './gated-sink.ts'
 import type { HashName } from './key-hashes.ts'
 import { KeyOrder } from './key-order.ts'
 import { KeySample } from './key-sample.ts'

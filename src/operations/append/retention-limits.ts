@@ -11,7 +11,7 @@ import {
   hasPolicy,
   isSameConfig,
   RETENTION_CONFIGS,
-} from '../../internal-topics/placement/destination-configs.ts'
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import type { ConfigProperties } from '../../storage/index.ts'

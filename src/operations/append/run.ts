@@ -3,11 +3,11 @@
  * that adds all records to a sink, and runs that feed against a directory or a cluster.
  */
 import { InvalidInputError } from '../../base/errors.ts'
-import { SpooledPipes } from '../../formats/input/held-pipes.ts'
+import { SpooledPipes } from '../../formats/input/spooled-pipes.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
 import type { OpenInput } from '../../formats/input/input.ts'
-import { InvalidLineError, type RecordGroups } from '../../formats/input/record.ts'
-import { Inputs } from '../../sources/locate/inputs.ts'
+import { InvalidLineError, type RecordGroups } from '../../formats/input/record-groups.ts'
+import { Inputs } from '../../sources/locate/destinations/inputs.ts'
 import { batchFeed } from './batch-feed.ts'
 import type { AppendContext } from './context.ts'
 import {
@@ -16,8 +16,8 @@ import {
   type Destination,
   producerOptionsOf,
 } from './destination.ts'
-import { type FeedOptions, recordFeed } from './feed.ts'
-import { appendToPartitionDir, type PartitionAppendOptions } from './folder.ts'
+import { type FeedOptions, recordFeed } from './record-feed.ts'
+import { appendToPartitionDir, type PartitionAppendOptions } from './partition-dir.ts'
 import { refuseOwnInput } from './own-input.ts'
 import { type ChooserOptions, PartitionChooser } from './partition-chooser.ts'
 import type { AppendedTotals, FeedOutcome, FeedPreview, RecordFeed } from './sink.ts'

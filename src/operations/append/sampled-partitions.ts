@@ -1,5 +1,5 @@
 import { type InputTable, KEY } from '../../records/input-table.ts'
-import { hashOfRow } from './exported-rows.ts'
+import { hashOfRow } from './row-origins.ts'
 import { type HashName, KEY_HASHES, partitionByHash } from './key-hashes.ts'
 import type { SampledKey } from './key-sample.ts'
 

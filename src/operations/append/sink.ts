@@ -4,7 +4,7 @@
  * collects them in batches, and appends those to a partition directory, to a log directory or to a
  * topic of a cluster.
  */
-import type { PreviousRetention } from '../../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 

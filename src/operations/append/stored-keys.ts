@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import { ListingReader } from '../../sources/read/record-reader.ts'
+import { ListingReader } from '../../read/partition/listing-reader.ts'
 import { diskFileSystem, holdsSegments, partitionDirName } from '../../storage/index.ts'
 import { type SampledEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
 import type { KeySearch, KeySearchEnd } from './partition-chooser.ts'

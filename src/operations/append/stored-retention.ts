@@ -4,12 +4,12 @@
  * directory's metadata log has.
  */
 import { basename, join } from 'node:path'
-import { CLEANUP_POLICY } from '../../internal-topics/placement/destination-configs.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { CLEANUP_POLICY } from '../../kafka/internal-topics/placement/destination-configs.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
-import type { PartitionSource } from '../../sources/read/record-source.ts'
+import type { PartitionSource } from '../../read/partition-source.ts'
 import {
   BatchAppender,
   type ConfigProperties,

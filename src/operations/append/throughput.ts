@@ -1,6 +1,6 @@
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { RecordGroup, RecordGroups } from '../../formats/input/record.ts'
+import type { RecordGroup, RecordGroups } from '../../formats/input/record-groups.ts'
 import type { InputRows } from '../../records/input-table.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import type { TopicConfigs } from '../../kafka/internal-topics/placement/topic-configs.ts'
 import { CONFIGS_WITHOUT_EFFECT } from '../../storage/index.ts'
 
 /**

@@ -1,8 +1,14 @@
 import { basename, dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { BOOTSTRAP_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { isAutoRegistered, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
+import {
+  BOOTSTRAP_NAME,
+  METADATA_TOPIC,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  isAutoRegistered,
+  wasRunByKafka,
+} from '../../kafka/internal-topics/placement/auto-registration.ts'
 import { parsePartitionDir, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
 

@@ -4,9 +4,9 @@
  */
 import { decodeBytes } from '../../formats/encoding.ts'
 import type { Input } from '../../formats/input/input.ts'
-import type { RecordGroups } from '../../formats/input/record.ts'
+import type { RecordGroups } from '../../formats/input/record-groups.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'
-import type { FieldNotation } from '../../formats/input/written-fields.ts'
+import type { FieldNotation } from '../../formats/input/field-notation.ts'
 
 /** Yields one record without a key for each value. A null value makes a tombstone. */
 export async function* valueRecords(values: readonly (Uint8Array | null)[]): RecordGroups {

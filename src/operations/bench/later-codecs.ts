@@ -5,7 +5,7 @@
  */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import { replicaExtentOf } from '../../sources/locate/replica-extent.ts'
+import { replicaExtentOf } from '../../sources/locate/cluster/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { hasMounts, segmentBases } from '../../storage/index.ts'

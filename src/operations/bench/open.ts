@@ -13,7 +13,7 @@ import {
 } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import type { BenchMode, BenchSubject, DirState, Round, Tally } from './result.ts'
-import { logConfigOf, writePartition, type BenchResources } from './step.ts'
+import { logConfigOf, writePartition, type BenchResources } from './timed-loops.ts'
 
 /**
  * A round opens the log repeatedly until that has taken this long, because one opening of a cleanly

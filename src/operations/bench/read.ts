@@ -2,7 +2,7 @@ import { crcMismatch } from '../../records/batch-view.ts'
 import { Log } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
-import { walk, warmUpBytes, writePartition, type BenchResources, type Step } from './step.ts'
+import { walk, warmUpBytes, writePartition, type BenchResources, type Step } from './timed-loops.ts'
 
 /**
  * A round reads the whole log repeatedly until that has taken this long, because one pass over a

@@ -4,7 +4,7 @@
  * operations/bench/read.ts or operations/bench/open.ts). operations/bench/result.ts has the types.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { BenchDir } from './folder.ts'
+import { BenchDir } from './bench-dir.ts'
 import { LatencyHistogram } from './latency.ts'
 import { OpenSubject } from './open.ts'
 import { ReadSubject } from './read.ts'
@@ -16,7 +16,7 @@ import {
   type BenchWatch,
   type Round,
 } from './result.ts'
-import { BenchWorkloads } from './step.ts'
+import { BenchWorkloads } from './timed-loops.ts'
 import { WriteSubject } from './write.ts'
 
 export {

@@ -15,7 +15,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { workerFiles } from '../../base/platform/worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { canSendfile, Log, type LogSlice, transfer } from '../../storage/index.ts'
-import { BenchDir } from './folder.ts'
+import { BenchDir } from './bench-dir.ts'
 import { LatencyHistogram } from './latency.ts'
 import {
   benchResultOf,
@@ -25,7 +25,7 @@ import {
   type BenchWatch,
   type Round,
 } from './result.ts'
-import { BenchWorkloads, writePartition } from './step.ts'
+import { BenchWorkloads, writePartition } from './timed-loops.ts'
 
 /**
  * The ways to send. `sendfile` and `copy` are those of the `stream` command, and `pipe` is Node's

@@ -12,7 +12,7 @@ import type { Payload } from './payload.ts'
 
 /**
  * An endless sequence of batches for a benchmark to append. `BenchWorkload` generates them, and
- * operations/bench/replay.ts takes them from a log.
+ * operations/bench/replay-workload.ts takes them from a log.
  */
 export interface Workload {
   /** The number of records in the next batch. */

@@ -7,10 +7,10 @@
 import assert from 'node:assert/strict'
 import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
-import { RateSchedule } from './pace.ts'
-import { ReplayWorkload } from './replay.ts'
+import { RateSchedule } from './rate-schedule.ts'
+import { ReplayWorkload } from './replay-workload.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
-import { logConfigOf, repeat, warmUpBytes, type BenchResources } from './step.ts'
+import { logConfigOf, repeat, warmUpBytes, type BenchResources } from './timed-loops.ts'
 import { dataBytesOf, type Workload } from './workload.ts'
 
 const MAX_WARM_UP_MS = 1000

@@ -2,7 +2,7 @@
  * Finds out which topic configs a cluster accepts, by trying them. Hosted services and policies
  * forbid some configs. An objection is the error with which a cluster rejects configs.
  */
-import type { TopicConfigChanges } from '../../client/topic-admin.ts'
+import type { TopicConfigChanges } from '../../kafka/client/topic-admin.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 

@@ -3,9 +3,9 @@
  * The records come from a feed, a function that passes them to a sink. A preview is a second
  * reading of the same input, which lets the checks see every record before the first is sent.
  */
-import { type Cluster, type ClusterClientOptions, withCluster } from '../../client/cluster.ts'
-import { isClusterError } from '../../client/refusal.ts'
-import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import { type Cluster, type ClusterClientOptions, withCluster } from '../../kafka/client/cluster.ts'
+import { isClusterError } from '../../kafka/client/refusal.ts'
+import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
 import { BrokerRefusedError, InvalidInputError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { PartitionChooser, type Placing } from '../append/partition-chooser.ts'

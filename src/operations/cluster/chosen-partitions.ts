@@ -1,8 +1,8 @@
-import { readAllMetadata } from '../../client/catalog.ts'
-import { type Cluster, isRetriable } from '../../client/cluster.ts'
-import type { PartitionId } from '../../client/place.ts'
-import { isClusterError, refusal, TopicGoneError } from '../../client/refusal.ts'
-import { partitionsOfTopic, ClusterPartition } from '../../client/topic-partition.ts'
+import { readAllMetadata } from '../../kafka/client/catalog.ts'
+import { type Cluster, isRetriable } from '../../kafka/client/cluster.ts'
+import type { PartitionId } from '../../kafka/client/partition-id.ts'
+import { isClusterError, refusal, TopicGoneError } from '../../kafka/client/refusal.ts'
+import { partitionsOfTopic, ClusterPartition } from '../../kafka/client/cluster-partition.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 
 export interface TopicsChoice {

@@ -1,6 +1,6 @@
-import type { Cluster } from '../../client/cluster.ts'
-import { commitGroupOffsets, type AdminOffsetCommit } from '../../client/group-coordinator.ts'
-import { isClusterError } from '../../client/refusal.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
+import { commitGroupOffsets, type AdminOffsetCommit } from '../../kafka/client/group-coordinator.ts'
+import { isClusterError } from '../../kafka/client/refusal.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 

@@ -4,9 +4,9 @@
  * and has its retention turned off if that would delete the records. The plan is validated with the
  * cluster before anything changes.
  */
-import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
-import { type Cluster, isRetriable } from '../../client/cluster.ts'
-import { refusal, unlessRefused } from '../../client/refusal.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../kafka/client/list-offsets.ts'
+import { type Cluster, isRetriable } from '../../kafka/client/cluster.ts'
+import { refusal, unlessRefused } from '../../kafka/client/refusal.ts'
 import {
   alterTopicConfigs,
   awaitTopicConfigs,
@@ -14,8 +14,8 @@ import {
   createTopic,
   describeTopicConfigs,
   type DescribedTopicConfigs,
-} from '../../client/topic-admin.ts'
-import { partitionsOfTopic } from '../../client/topic-partition.ts'
+} from '../../kafka/client/topic-admin.ts'
+import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   findRemovingChange,
@@ -24,7 +24,7 @@ import {
   isSameConfig,
   CLEANUP_POLICY,
   retentionOff,
-} from '../../internal-topics/placement/destination-configs.ts'
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import {
   acceptedLimits,

@@ -1,5 +1,5 @@
 import type { InputRows } from '../../records/input-table.ts'
-import { GatedSink } from '../append/holding-sink.ts'
+import { GatedSink } from '../append/gated-sink.ts'
 import type { RecordSink } from '../append/sink.ts'
 
 /**

@@ -6,17 +6,17 @@
  * records precede it. The "preceding records" below are that knowledge about each partition
  * (operations/cluster/preceding-records.ts).
  */
-import type { Cluster } from '../../client/cluster.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
 import {
   type PreviousRetention,
   hasPolicy,
   isSameConfig,
   RETENTION_CONFIGS,
-} from '../../internal-topics/placement/destination-configs.ts'
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { GatedSink } from '../append/holding-sink.ts'
+import { GatedSink } from '../append/gated-sink.ts'
 import { PrecedingRecords, type RowTimes } from '../append/preceding-records.ts'
 import {
   type Excess,

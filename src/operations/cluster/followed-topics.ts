@@ -1,8 +1,8 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
-import { TopicGoneError } from '../../client/refusal.ts'
-import type { ClusterPartition } from '../../client/topic-partition.ts'
-import { changeNote } from '../../sources/read/change-notes.ts'
-import type { ReadEvent, PartitionPass } from '../../sources/read/record-pass.ts'
+import { TopicGoneError } from '../../kafka/client/refusal.ts'
+import type { ClusterPartition } from '../../kafka/client/cluster-partition.ts'
+import { changeNote } from '../../read/partition/change-notes.ts'
+import type { ReadEvent, PartitionPass } from '../../read/partition/listing-pass.ts'
 
 /** The state of a topic with one topic id, from its first lookup on. */
 interface FollowedTopic {

@@ -3,8 +3,8 @@
  * running a leader's validation locally. A preview is a second reading of the input, and the survey
  * is a summary with its extreme records (operations/cluster/input-survey.ts).
  */
-import type { Cluster } from '../../client/cluster.ts'
-import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
+import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { RecordTooLargeError } from '../../base/errors.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
@@ -19,7 +19,7 @@ import {
 } from '../../storage/index.ts'
 import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
 import { DEFAULT_BATCH_BYTES } from '../append/batch-growth.ts'
-import { originFinder } from '../append/exported-rows.ts'
+import { originFinder } from '../append/row-origins.ts'
 import { type FeedPreview, walkFeed } from '../append/sink.ts'
 import { recompressedToFit } from './batch-size.ts'
 import type { OnPlaced } from './destination-topic.ts'

@@ -1,5 +1,5 @@
-import type { FetchRange } from '../../client/batch-fetcher.ts'
-import type { PartitionPass } from '../../sources/read/record-pass.ts'
+import type { FetchRange } from '../../kafka/client/batch-fetcher.ts'
+import type { PartitionPass } from '../../read/partition/listing-pass.ts'
 
 /**
  * Returns the offset at which the last `last` records of a range begin, in a partition of a running

@@ -7,21 +7,21 @@
  * `TableGaps` detects (operations/cluster/table-gaps.ts).
  */
 import { CorruptBatchError } from '../../base/errors.ts'
-import type { ReadEvent, SelectedBatch, PartitionPass } from '../../sources/read/record-pass.ts'
-import type { SourceSelection } from '../../sources/read/record-source.ts'
-import { stopNote } from '../../sources/read/committed-records.ts'
-import { RecordWindow } from '../../sources/read/record-window.ts'
+import type { ReadEvent, SelectedBatch, PartitionPass } from '../../read/partition/listing-pass.ts'
+import type { SourceSelection } from '../../read/partition-source.ts'
+import { stopNote } from '../../read/transactions/committed-records.ts'
+import { RecordWindow } from '../../read/selection/record-window.ts'
 import {
   mayHoldSelected,
   SelectedRecords,
   QuietCounter,
   wholeCountOf,
-} from '../../sources/read/selected-records.ts'
+} from '../../read/selection/selected-records.ts'
 import type { Batch } from '../../records/batch.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import type { FetchIsolation } from '../../client/topic-fetcher.ts'
-import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
+import type { FetchIsolation } from '../../kafka/client/topic-fetcher.ts'
+import type { BatchFetcher, FetchEvent } from '../../kafka/client/batch-fetcher.ts'
 import { TableGaps } from './table-gaps.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { Producer } from '../../client/producer-id.ts'
-import type { OutgoingBatch, PartitionSendQueue } from '../../client/topic-producer.ts'
+import type { Producer } from '../../kafka/client/producer-id.ts'
+import type { OutgoingBatch, PartitionSendQueue } from '../../kafka/client/topic-producer.ts'
 import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builder.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,

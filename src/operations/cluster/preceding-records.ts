@@ -1,7 +1,7 @@
 import { lowest } from '../../base/collections/highest.ts'
-import type { Cluster } from '../../client/cluster.ts'
-import { listOffsets, LOG_START, NEWEST } from '../../client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../client/place.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
+import { listOffsets, LOG_START, NEWEST } from '../../kafka/client/list-offsets.ts'
+import { nameOfPartition, type PartitionId } from '../../kafka/client/partition-id.ts'
 import { PrecedingRecords } from '../append/preceding-records.ts'
 import type { RetentionLimits } from '../append/retention-limits.ts'
 

@@ -1,5 +1,5 @@
-import type { ClientSettings, GivenSettings } from '../../client/client-settings.ts'
-import { resolveSettings } from '../../client/resolve-settings.ts'
+import type { ClientSettings, GivenSettings } from '../../kafka/client/client-settings.ts'
+import { resolveSettings } from '../../kafka/client/resolve-settings.ts'
 
 /** Reads the settings of a cluster for a caller that needs them before it connects. Throws as {@link resolveSettings}. */
 export async function resolvedTarget<T extends GivenSettings>(

@@ -1,4 +1,4 @@
-import type { TopicProducer } from '../../client/topic-producer.ts'
+import type { TopicProducer } from '../../kafka/client/topic-producer.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type FileSystem, hasMounts } from '../../storage/index.ts'
 import type { ThroughputLimit } from '../append/throughput.ts'

@@ -1,9 +1,9 @@
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { compactionOf } from '../../kafka/internal-topics/placement/compaction.ts'
 import {
   configsOfCopy,
   CLEANUP_POLICY,
-} from '../../internal-topics/placement/destination-configs.ts'
-import type { PartitionSource } from '../../sources/read/record-source.ts'
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
+import type { PartitionSource } from '../../read/partition-source.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
 /** The configs that keep the cleaner from removing records early. */

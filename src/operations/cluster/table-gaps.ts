@@ -1,9 +1,9 @@
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { FetchRange } from '../../client/batch-fetcher.ts'
+import type { FetchRange } from '../../kafka/client/batch-fetcher.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import { ChosenOffsets } from '../../sources/read/chosen-offsets.ts'
-import type { SourceSelection } from '../../sources/read/record-source.ts'
+import { ChosenOffsets } from '../../read/selection/chosen-offsets.ts'
+import type { SourceSelection } from '../../read/partition-source.ts'
 
 /**
  * Detects records that compaction may have removed while a table, the latest record of each key, is

@@ -14,15 +14,15 @@ import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
 import { withInputPlace } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/sequences.ts'
-import type { Cluster } from '../../client/cluster.ts'
-import { newProducer, type Producer } from '../../client/producer-id.ts'
-import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
+import { newProducer, type Producer } from '../../kafka/client/producer-id.ts'
+import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
 import {
   type OutgoingBatch,
   type PartitionSendQueue,
   TopicProducer,
-} from '../../client/topic-producer.ts'
-import { configsWithoutRetry } from '../../client/topic-admin.ts'
+} from '../../kafka/client/topic-producer.ts'
+import { configsWithoutRetry } from '../../kafka/client/topic-admin.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
 import { BatchSize, recompressedToFit } from './batch-size.ts'

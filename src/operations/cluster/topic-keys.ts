@@ -5,16 +5,16 @@
 import { highest } from '../../base/collections/highest.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { Cluster } from '../../client/cluster.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
 import {
   HIGH_WATERMARK,
   listOffsets,
   LOCAL_LOG_START,
   LOG_START,
-} from '../../client/list-offsets.ts'
-import { clusterError } from '../../client/refusal.ts'
-import { TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic, type ClusterPartition } from '../../client/topic-partition.ts'
+} from '../../kafka/client/list-offsets.ts'
+import { clusterError } from '../../kafka/client/refusal.ts'
+import { TopicFetcher } from '../../kafka/client/topic-fetcher.ts'
+import { partitionsOfTopic, type ClusterPartition } from '../../kafka/client/cluster-partition.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { type SampledEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'

@@ -1,5 +1,5 @@
-import type { FetchRange } from '../../client/batch-fetcher.ts'
-import type { Cluster } from '../../client/cluster.ts'
+import type { FetchRange } from '../../kafka/client/batch-fetcher.ts'
+import type { Cluster } from '../../kafka/client/cluster.ts'
 import {
   HIGH_WATERMARK,
   LAST_STABLE,
@@ -8,12 +8,12 @@ import {
   LOG_START,
   NEWEST,
   type OffsetTarget,
-} from '../../client/list-offsets.ts'
-import { TopicGoneError } from '../../client/refusal.ts'
-import type { ClusterPartition } from '../../client/topic-partition.ts'
+} from '../../kafka/client/list-offsets.ts'
+import { TopicGoneError } from '../../kafka/client/refusal.ts'
+import type { ClusterPartition } from '../../kafka/client/cluster-partition.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { SourceSelection } from '../../sources/read/record-source.ts'
+import type { SourceSelection } from '../../read/partition-source.ts'
 
 /**
  * Provides the offsets with which the partitions of a running cluster are opened for a read.

@@ -2,20 +2,20 @@
  * Opens the partitions of a running cluster as record sources, the interface through which `read`,
  * `export` and `copy` also read partition directories.
  */
-import { BatchFetcher, type FetchRange } from '../../client/batch-fetcher.ts'
-import { Cluster, type ClusterClientOptions } from '../../client/cluster.ts'
-import { type FetchIsolation, TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic, type ClusterPartition } from '../../client/topic-partition.ts'
+import { BatchFetcher, type FetchRange } from '../../kafka/client/batch-fetcher.ts'
+import { Cluster, type ClusterClientOptions } from '../../kafka/client/cluster.ts'
+import { type FetchIsolation, TopicFetcher } from '../../kafka/client/topic-fetcher.ts'
+import { partitionsOfTopic, type ClusterPartition } from '../../kafka/client/cluster-partition.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { PartitionPass } from '../../sources/read/record-pass.ts'
+import type { PartitionPass } from '../../read/partition/listing-pass.ts'
 import type { TopicChoice } from '../../sources/locate/source.ts'
 import type {
   PartitionSource,
   SourceSelection,
   FollowedTopicChanges,
   OpenedRecords,
-} from '../../sources/read/record-source.ts'
+} from '../../read/partition-source.ts'
 import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
 import { FollowedClusterTopics } from './followed-topics.ts'
 import { startOfLast } from './last-records.ts'

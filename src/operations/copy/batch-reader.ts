@@ -1,9 +1,9 @@
 import { REPORTED_ELSEWHERE } from '../../sources/omission.ts'
-import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
-import { openSelected } from '../../sources/read/last-matches.ts'
-import type { PartitionPass } from '../../sources/read/record-pass.ts'
-import type { PartitionSource, SourceSelection } from '../../sources/read/record-source.ts'
-import { selectedCountOf } from '../../sources/read/selected-records.ts'
+import { consume, type ConsumeOptions } from '../../read/consume.ts'
+import { openSelected } from '../../read/last/last-matches.ts'
+import type { PartitionPass } from '../../read/partition/listing-pass.ts'
+import type { PartitionSource, SourceSelection } from '../../read/partition-source.ts'
+import { selectedCountOf } from '../../read/selection/selected-records.ts'
 import type { SentPartition } from './sent-offsets.ts'
 import {
   type BatchSource,

@@ -5,7 +5,7 @@ import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import { encodeNullable, type LogRecord, sizeOfNullable } from '../../records/record.ts'
 import { decodeVarint } from '../../base/bytes/varint.ts'
-import type { RecordWindow } from '../../sources/read/record-window.ts'
+import type { RecordWindow } from '../../read/selection/record-window.ts'
 import type { DroppedHeaders } from './dropped-headers.ts'
 
 /** The indexes of a record's int32 fields in `#fields`. A null key or value has the length -1. */

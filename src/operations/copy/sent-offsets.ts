@@ -1,5 +1,5 @@
-import type { PartitionName } from '../../sources/read/record-pass.ts'
-import type { QueuedLogReader } from './log-reader.ts'
+import type { PartitionName } from '../../read/partition/listing-pass.ts'
+import type { QueuedLogReader } from './queued-log-reader.ts'
 import type { RecordQueue } from './record-queue.ts'
 
 /** How far a copy has come in one partition of its source. */

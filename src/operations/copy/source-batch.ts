@@ -1,7 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
-import type { SelectedBatch } from '../../sources/read/record-pass.ts'
+import type { SelectedBatch } from '../../read/partition/listing-pass.ts'
 
 /** The records of one batch that a restore or a copy sends. They are valid until the next batch is read. */
 export interface SourceBatch {

@@ -1,7 +1,7 @@
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { InputTable } from '../../records/input-table.ts'
 import type { RecordSink } from '../append/sink.ts'
-import type { QueuedLogReader } from './log-reader.ts'
+import type { QueuedLogReader } from './queued-log-reader.ts'
 import type { RecordChanges, RecordQueue } from './record-queue.ts'
 
 /**

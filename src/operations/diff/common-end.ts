@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { highest } from '../../base/collections/highest.ts'
-import type { ReplicaExtent } from '../../sources/locate/replica-extent.ts'
+import type { ReplicaExtent } from '../../sources/locate/cluster/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type DamagedOffsets, ReplicaLog } from './replica-log.ts'
 

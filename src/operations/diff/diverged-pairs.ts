@@ -9,8 +9,8 @@ import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { diskFileSystem, isFolder } from '../../storage/index.ts'
 import { type FollowerAndLeader, hasDivergedFromLeader, matchLeader } from './leader-match.ts'
 import type { ReplicaDiff } from './replica-diff.ts'
-import type { LogDirDiff } from './replica-pairs.ts'
-import type { PartitionStates } from './replica-states.ts'
+import type { LogDirDiff } from './two-paths.ts'
+import type { PartitionStates } from './cluster.ts'
 
 /**
  * A replica that has diverged, and the replica that it can be truncated to match. Both are display

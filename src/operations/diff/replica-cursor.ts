@@ -5,7 +5,7 @@ import type { Batch } from '../../records/batch.ts'
 import { batchFrom, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { storedStartOf } from '../../sources/locate/log-start.ts'
+import { storedStartOf } from '../../sources/locate/partition/log-start.ts'
 import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 
 /** The place of a batch in one replica: its segment and its byte position there. */

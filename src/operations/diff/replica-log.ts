@@ -10,7 +10,7 @@ import {
 } from '../../storage/index.ts'
 import { type Absence as MissingRange, absenceReasonOf } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
-import type { RankedReplica } from '../../sources/locate/replicas.ts'
+import type { RankedReplica } from '../../sources/locate/cluster/replicas.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { type ReplicaPosition, type DamagedReplicaBytes, ReplicaCursor } from './replica-cursor.ts'
 import { MAX_DAMAGE } from './replica-diff.ts'

@@ -1,11 +1,11 @@
 /**
  * Compares all replicas of a partition for `diff` on a cluster, and counts for each the records
  * that would be lost if it became the leader. The best replica is the one that reading commands
- * choose (sources/locate/replicas.ts).
+ * choose (sources/locate/cluster/replicas.ts).
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { LogRecord } from '../../records/record.ts'
-import type { RankedReplica } from '../../sources/locate/replicas.ts'
+import type { RankedReplica } from '../../sources/locate/cluster/replicas.ts'
 import {
   recordCountOf,
   type OffsetRange,

@@ -4,7 +4,7 @@
  */
 import { DecodedRecord } from '../../formats/decode/decoded-record.ts'
 import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
-import { viewsOfRecords } from '../../sources/read/record-view.ts'
+import { viewsOfRecords } from '../../read/selection/record-view.ts'
 import type { DumpedBatch } from './log.ts'
 
 /**

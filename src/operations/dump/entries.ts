@@ -33,8 +33,8 @@ import {
   TransactionIndex,
   usedSlots,
 } from '../../storage/index.ts'
-import type { DumpTarget } from '../../sources/locate/file-target.ts'
-import type { IndexUse } from '../../sources/locate/segment-index.ts'
+import type { DumpTarget } from '../../sources/locate/files/dump-target.ts'
+import type { IndexUse } from '../../sources/locate/files/segment-index.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** One entry of an index, a producer snapshot, a checkpoint or a property file. */

@@ -4,7 +4,7 @@
  * that it finds.
  */
 import { basename, dirname, resolve } from 'node:path'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import {
   CorruptBatchError,
   CorruptIndexError,
@@ -13,14 +13,14 @@ import {
 } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, parseFileName, parsePartitionDir } from '../../storage/index.ts'
-import type { IndexType } from '../../sources/locate/segment-index.ts'
+import type { IndexType } from '../../sources/locate/files/segment-index.ts'
 import { dumpEntries, indexUse } from './entries.ts'
 import type { DumpFormat, DumpFormatOptions, DumpText } from './format.ts'
 import { checkIndexes } from '../verify/indexes.ts'
 import { segmentIndexes } from './index-entries.ts'
 import { dumpLog } from './log.ts'
-import { segmentPaths } from '../../sources/locate/segment-files.ts'
-import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
+import { segmentPaths } from '../../sources/locate/files/segment-paths.ts'
+import type { DumpKind, DumpTarget } from '../../sources/locate/files/dump-target.ts'
 import type { FileRange } from './range.ts'
 import { type DumpPause, withDecoded } from './decoding.ts'
 import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'

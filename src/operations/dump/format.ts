@@ -5,8 +5,8 @@
 import type { DumpRules } from '../../storage/index.ts'
 import type { DumpEntry } from './entries.ts'
 import type { DumpedBatch } from './log.ts'
-import type { DumpTarget } from '../../sources/locate/file-target.ts'
-import type { Encodings } from '../../sources/read/record-json.ts'
+import type { DumpTarget } from '../../sources/locate/files/dump-target.ts'
+import type { Encodings } from '../../read/print/record-json.ts'
 
 export interface DumpFormatOptions {
   /** Whether to print the records of each batch, and not only its header. */

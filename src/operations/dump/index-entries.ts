@@ -13,9 +13,9 @@ import {
   INDEX_TYPES,
   type IndexType,
   type SegmentIndex,
-} from '../../sources/locate/segment-index.ts'
+} from '../../sources/locate/files/segment-index.ts'
 import { indexUse, offsetEntries, timeEntries, txnEntries } from './entries.ts'
-import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
+import type { SegmentPaths } from '../../sources/locate/files/segment-paths.ts'
 
 const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } as const
 

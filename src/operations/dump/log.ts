@@ -24,7 +24,7 @@ import {
   offsetOfFileName,
   segmentBases,
 } from '../../storage/index.ts'
-import type { BatchClaim } from '../../sources/scan/false-offsets.ts'
+import type { BatchClaim } from '../../sources/scan/later-batches.ts'
 import {
   claimOf,
   type BatchEndPosition,

@@ -6,13 +6,13 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
-import type { DumpTarget } from '../../sources/locate/file-target.ts'
-import type { SourceSelection } from '../../sources/read/record-pass.ts'
-import { ListingReader } from '../../sources/read/record-reader.ts'
-import { mayBeInTime, type TimeRange } from '../../sources/read/time-range.ts'
+import type { DumpTarget } from '../../sources/locate/files/dump-target.ts'
+import type { SourceSelection } from '../../read/partition/listing-pass.ts'
+import { ListingReader } from '../../read/partition/listing-reader.ts'
+import { mayBeInTime, type TimeRange } from '../../read/selection/time-range.ts'
 import { PartitionWalk } from '../../sources/scan/partition-walk.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
-import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/unchecked-headers.ts'
 
 /**
  * The range of offsets and times that the user asks for. The starts are included, and the ends are

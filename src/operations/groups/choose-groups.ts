@@ -3,9 +3,9 @@
  * running cluster.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { ReplayedGroup } from '../../internal-topics/groups/replay.ts'
+import type { ReplayedGroup } from '../../kafka/internal-topics/groups/replay.ts'
 import { naturalOrder } from '../../base/text/natural-order.ts'
-import type { FoundGroups, GroupToReset } from './plan.ts'
+import type { FoundGroups, GroupToReset } from './plan-reset.ts'
 
 type KnownGroup = GroupToReset & Pick<ReplayedGroup, 'type' | 'protocolType'>
 

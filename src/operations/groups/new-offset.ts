@@ -1,7 +1,7 @@
 /** Works out a group's new offset in one partition for `groups --reset-offsets`. */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { PartitionLocation } from '../../internal-topics/placement/node-layout.ts'
-import { locationText } from '../../internal-topics/placement/notes.ts'
+import type { PartitionLocation } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { locationText } from '../../kafka/internal-topics/placement/notes.ts'
 import { partitionDirName, type TopicPartition } from '../../storage/index.ts'
 
 /** The place at which a group is to continue in a partition. */

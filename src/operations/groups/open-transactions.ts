@@ -4,7 +4,7 @@
  */
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { TransactionLeftOpen } from '../repair/result.ts'
-import type { CoordinatorView } from '../summary/transaction-coordinator.ts'
+import type { CoordinatorView } from '../transactions/coordinator-view.ts'
 import { markerCommand } from '../../sources/hints.ts'
 
 /** The outcome of the producer's last transaction, by Kafka's name of the coordinator's state. */

@@ -1,8 +1,8 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { METADATA_VERSION_FEATURE } from '../../kafka/internal-topics/metadata/releases.ts'
 import { ensureNoBroker } from '../../storage/index.ts'
-import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
-import { commitOffsets, type CommitOptions } from './commit.ts'
+import { livePartitions, type NodePaths } from '../../sources/locate/cluster/nodes.ts'
+import { commitOffsets, type CommitOptions } from './commit-offsets.ts'
 import { partitionNameOf } from './new-offset.ts'
 import {
   planOffsets,
@@ -10,7 +10,7 @@ import {
   type ResetOffset,
   selectTargets,
   resetTimestampOf,
-} from './plan.ts'
+} from './plan-reset.ts'
 import {
   homePartitionOf,
   readAllGroups,

@@ -3,16 +3,20 @@
  * node. A group's home is the partition of that topic which holds its records.
  */
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
-import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
-import { emptySinceRecord } from '../../internal-topics/groups/renewal.ts'
-import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { absenceNotes, namesText, locationText } from '../../internal-topics/placement/notes.ts'
+import { coordinatorPartition } from '../../kafka/internal-topics/coordinator-partition.ts'
+import { emptySinceRecord } from '../../kafka/internal-topics/groups/renewal.ts'
+import { GroupReplay, type ReplayedGroup } from '../../kafka/internal-topics/groups/replay.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import {
+  absenceNotes,
+  namesText,
+  locationText,
+} from '../../kafka/internal-topics/placement/notes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { consumerGroups, namedGroup } from './choose-groups.ts'
 import { partitionNameOf } from './new-offset.ts'
-import type { FoundGroups, GroupToReset } from './plan.ts'
+import type { FoundGroups, GroupToReset } from './plan-reset.ts'
 import type { StoppedNode } from './stored-logs.ts'
 
 /** The hint for what cannot be done on a stopped node. */

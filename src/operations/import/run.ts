@@ -1,11 +1,11 @@
 /**
  * The work of the `import` command. It opens files of records or tables, and appends their rows to
  * a directory or a cluster. An import of files into a directory is all or nothing: it writes a
- * rollback journal (operations/append/take-back.ts), which undoes it after a failure or a kill.
+ * rollback journal (operations/append/all-or-nothing.ts), which undoes it after a failure or a kill.
  */
-import { type ImportInput, type ImportOptions, openImport } from '../../formats/input/import.ts'
-import { type PreviewRecord, withPreview } from '../../formats/input/preview.ts'
-import { destinationOf } from '../../sources/locate/destination.ts'
+import { type ImportInput, type ImportOptions, openImport } from './open-input.ts'
+import { type PreviewRecord, withPreview } from './preview.ts'
+import { destinationOf } from '../../sources/locate/destinations/append-destination.ts'
 import type { AppendContext } from '../append/context.ts'
 import { exportedPartitionCount } from '../append/default-partitions.ts'
 import {
@@ -15,8 +15,8 @@ import {
   producerOptionsOf,
 } from '../append/destination.ts'
 import { countFeedRecords } from '../append/dry-run.ts'
-import { type FeedOptions, recordFeed } from '../append/feed.ts'
-import type { PartitionAppendOptions } from '../append/folder.ts'
+import { type FeedOptions, recordFeed } from '../append/record-feed.ts'
+import type { PartitionAppendOptions } from '../append/partition-dir.ts'
 import { pacedFeed } from '../append/paced-feed.ts'
 import { type ChooserOptions, PartitionChooser } from '../append/partition-chooser.ts'
 import type { AppendedTotals, FeedOutcome, FeedPreview } from '../append/sink.ts'

@@ -1,6 +1,10 @@
-import { type GroupSummary, listStoredGroups, type ListGroupsOptions } from '../summary/groups.ts'
+import {
+  type GroupSummary,
+  listStoredGroups,
+  type ListGroupsOptions,
+} from '../groups/list-groups.ts'
 import { optionsOf } from './options.ts'
-import { type ReadingOptions, withSource } from './source.ts'
+import { type ReadingOptions, withSource } from './call-source.ts'
 
 export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
 

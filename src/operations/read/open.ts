@@ -1,9 +1,12 @@
-import type { ClusterClientOptions } from '../../client/cluster.ts'
-import type { FindDeclaredType } from '../../formats/decode/declared-types.ts'
+import type { ClusterClientOptions } from '../../kafka/client/cluster.ts'
+import type { FindDeclaredType } from '../../formats/decode/types/declared-types.ts'
 import type { TypedDecoding } from '../../formats/decode/decoding.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { PartitionSourcePipeline, type PipelineOptions } from '../../sources/read/record-search.ts'
-import type { OpenedRecords } from '../../sources/read/record-source.ts'
+import {
+  PartitionSourcePipeline,
+  type PipelineOptions,
+} from '../../read/partition-source-pipeline.ts'
+import type { OpenedRecords } from '../../read/partition-source.ts'
 import type { TopicsChoice } from '../cluster/chosen-partitions.ts'
 
 /** Where records are read: in the files of a source, or in the topics of a running cluster. */

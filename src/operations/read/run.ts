@@ -1,13 +1,13 @@
 /**
  * The work of the `read` command, once operations/read/open.ts has opened the selected records. It
  * puts the partitions in order, and counts their records or hands them to a printer. The code that
- * reads, decodes and filters one partition is in sources/read.
+ * reads, decodes and filters one partition is in read.
  */
 import { yieldToEventLoop } from '../../sources/operation.ts'
-import { countSelectedRecords } from '../../sources/read/count.ts'
-import { decoderNotes } from '../../sources/read/internal-hint.ts'
-import { mergedSource } from '../../sources/read/merge.ts'
-import type { PartitionSource } from '../../sources/read/record-source.ts'
+import { countSelectedRecords } from '../../read/count.ts'
+import { decoderNotes } from '../../read/print/internal-topic-hint.ts'
+import { mergedSource } from '../../read/merged-source.ts'
+import type { PartitionSource } from '../../read/partition-source.ts'
 import type { SelectedRecords } from './open.ts'
 
 export interface ReadOptions extends Omit<

@@ -1,7 +1,7 @@
 /**
  * Recognizes the changes that a broker makes to a healthy log when it restarts after a crash. If a
  * repair makes only such changes, they are no sign of damage and need no backup. A `RoutineContext`
- * gives the partition's files before and after the repair (operations/repair/routine.ts).
+ * gives the partition's files before and after the repair (operations/repair/routine-changes.ts).
  */
 import { basename, join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -18,7 +18,7 @@ import {
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { type RoutineContext, segmentsBeforeRepair } from './routine.ts'
+import { type RoutineContext, segmentsBeforeRepair } from './routine-changes.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
 
 /**

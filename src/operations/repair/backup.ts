@@ -5,7 +5,7 @@
 import { basename, dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { refuseForeignDir } from '../../sources/locate/foreign-folder.ts'
+import { refuseForeignDir } from '../../sources/locate/destinations/foreign-dir.ts'
 import {
   BackupFileSystem,
   backupDirIn,
@@ -18,7 +18,7 @@ import {
   rereadOffsetCheckpoint,
   SharedFileError,
 } from '../../storage/index.ts'
-import { logStartOf } from './log-start.ts'
+import { logStartOf } from './backup-log-start.ts'
 import type { RepairFinding, RepairTarget } from './result.ts'
 
 /**

@@ -13,7 +13,7 @@ import {
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { epochsIn, type RoutineContext, segmentsBeforeRepair } from './routine.ts'
+import { epochsIn, type RoutineContext, segmentsBeforeRepair } from './routine-changes.ts'
 
 /**
  * Whether this is a dry run beside a running writer, and closing the log would make this change

@@ -1,7 +1,7 @@
 /**
  * Decides which writes the repair of a partition may defer to the end of a command that repairs
  * many partitions. Deferring lets them share their syncs, and one rewrite of the recovery point
- * checkpoint (storage/writer/locked-root.ts).
+ * checkpoint (storage/writer/locked-log-dir.ts).
  */
 import { basename, dirname, join } from 'node:path'
 import {

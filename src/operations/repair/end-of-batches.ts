@@ -1,4 +1,4 @@
-import { uncheckedHeaders } from '../../sources/scan/believed-headers.ts'
+import { uncheckedHeaders } from '../../sources/scan/unchecked-headers.ts'
 import type { FileSystem } from '../../storage/index.ts'
 
 /**

@@ -1,8 +1,11 @@
 import assert from 'node:assert'
 import { basename, join } from 'node:path'
 import { CorruptSnapshotError, InvalidArgumentError } from '../../base/errors.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  type SnapshotFile,
+  snapshotsIn,
+} from '../../kafka/internal-topics/metadata/snapshot-files.ts'
 import { type FileSystem, replaceFile, segmentBases } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
 import {
@@ -12,9 +15,9 @@ import {
   lacksStart,
 } from '../../sources/start-checks/metadata-files.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
-import { MetadataCopy, newestFirst } from '../../sources/locate/metadata-copy.ts'
-import { findConflict, findDivergence } from '../../sources/locate/metadata-history.ts'
-import { ranked } from '../../sources/locate/replicas.ts'
+import { MetadataCopy, newestFirst } from '../../sources/locate/metadata/metadata-copy.ts'
+import { findConflict, findDivergence } from '../../sources/locate/metadata/metadata-history.ts'
+import { ranked } from '../../sources/locate/cluster/replicas.ts'
 import { resolvePath } from '../../sources/locate/resolve-path.ts'
 import { type RepairFinding, type RepairTarget, displayPathOfFile } from './result.ts'
 

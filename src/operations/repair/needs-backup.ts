@@ -1,7 +1,7 @@
 /**
  * Decides whether a repair needs a backup, which it does if it takes anything from a partition that
  * somebody could want back. A `RoutineContext` gives the partition's files before and after the
- * repair (operations/repair/routine.ts).
+ * repair (operations/repair/routine-changes.ts).
  */
 import { basename, join } from 'node:path'
 import {
@@ -9,7 +9,7 @@ import {
   backupsIn,
   backupsOf,
   isBackupUnfinished,
-} from '../../sources/locate/backup-manifests.ts'
+} from '../../sources/locate/partition/backup-manifests.ts'
 import {
   DELETED_SUFFIX,
   type FileChange,
@@ -18,7 +18,7 @@ import {
 } from '../../storage/index.ts'
 import { followsAnyCrash } from './after-crash.ts'
 import type { RepairResult } from './result.ts'
-import { epochsIn, isRoutine, type RoutineContext } from './routine.ts'
+import { epochsIn, isRoutine, type RoutineContext } from './routine-changes.ts'
 import { writtenSince } from './written-since.ts'
 
 /**

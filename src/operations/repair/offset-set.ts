@@ -1,4 +1,4 @@
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 
 /** A range of offsets. Both ends are included. */
 export interface OffsetRange {

@@ -1,6 +1,6 @@
 /**
  * Plans the repairs of many partitions in parallel, for the commands `recover` and `reindex`.
- * Worker threads (operations/repair/plan-worker.ts) try each repair in memory, and the command then
+ * Worker threads (operations/recover/plan-worker.ts) try each repair in memory, and the command then
  * applies the plans in order. Only a repair that changes nothing but indexes, snapshots and the
  * recovery point gets such a plan (operations/repair/side-plan.ts).
  */
@@ -9,7 +9,7 @@ import { KafkatsError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { allowedThreads, THREAD_JOBS } from '../../base/platform/thread-budget.ts'
 import { type Task, type TaskList, WorkAhead } from '../../base/platform/work-ahead.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -22,7 +22,7 @@ import {
   freezeLogDirFiles,
   type FrozenLogDirFiles,
 } from '../../storage/index.ts'
-import type { RepairOptions } from './run.ts'
+import type { RepairOptions } from './run-repair.ts'
 import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from './side-plan.ts'
 
 /**

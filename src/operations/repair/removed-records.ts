@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
-import { ListingReader } from '../../sources/read/record-reader.ts'
+import { ListingReader } from '../../read/partition/listing-reader.ts'
 import type { RemovedRecords, RepairResult } from './result.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 

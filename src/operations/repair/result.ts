@@ -12,7 +12,7 @@ import {
   type LostOffsets,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import type { OffsetRange } from './offset-set.ts'
 
 /** A file that a command changed, or would change. */

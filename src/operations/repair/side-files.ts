@@ -7,7 +7,10 @@
 import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
-import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
+import {
+  METADATA_TOPIC,
+  METADATA_TOPIC_ID,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   corruptionOf,
@@ -41,10 +44,10 @@ import {
   topicIdProblem,
   topicIdsBeside,
   type TopicIdSource,
-} from '../../sources/locate/topic-ids.ts'
+} from '../../sources/locate/partition/topic-ids.ts'
 import { displayPathOfFile, type RepairFinding, type RepairTarget } from './result.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { metadataModeOf } from '../../kafka/internal-topics/placement/zookeeper.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { repairCommand } from '../../sources/hints.ts'
 

@@ -2,7 +2,7 @@
  * Plans a repair that changes only side files, which are the indexes, snapshots and checkpoints
  * beside the `.log` files. Most partitions need no more than that from `recover` and `reindex`. Any
  * thread can turn such a repair into plain data, a `SidePlan`, whose files the command then writes
- * without running the engine again (operations/repair/locked-roots.ts). A partition that needs
+ * without running the engine again (operations/repair/locked-log-dirs.ts). A partition that needs
  * more, such as a truncation or the user's consent, gets no plan and is repaired in the ordinary
  * way.
  */
@@ -10,7 +10,7 @@ import { basename, dirname, join } from 'node:path'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { Task } from '../../base/platform/work-ahead.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { topicSettings } from '../../sources/locate/topic-settings.ts'
+import { topicSettings } from '../../sources/locate/partition/topic-settings.ts'
 import {
   checkpointedName,
   CLEANED_SUFFIX,
@@ -35,10 +35,10 @@ import {
   SWAP_SUFFIX,
   TMP_SUFFIX,
 } from '../../storage/index.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import type { BackupPlan } from './backup.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
-import type { RepairOptions, RepairPlan } from './run.ts'
+import type { RepairOptions, RepairPlan } from './run-repair.ts'
 
 /** A repair that can be planned ahead. */
 export interface SideRepairKind<O extends RepairOptions> {

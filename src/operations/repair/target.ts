@@ -13,7 +13,7 @@ import {
   parseFileName,
 } from '../../storage/index.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import type { RepairOptions } from './run.ts'
+import type { RepairOptions } from './run-repair.ts'
 import type { RepairTarget } from './result.ts'
 import {
   type FilePath,

@@ -8,7 +8,7 @@ import {
   type Tiering,
   tieringAt,
   tieringOf,
-} from '../../internal-topics/placement/tiering.ts'
+} from '../../kafka/internal-topics/placement/tiering.ts'
 import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
 import { nodeLayoutOf } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'

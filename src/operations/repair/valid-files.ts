@@ -24,17 +24,17 @@ import {
   TIME_INDEX_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { walkToEndSync } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
-import { LiveWriterFilter } from '../verify/writer-steps.ts'
+import { LiveWriterFilter } from '../verify/live-writer-filter.ts'
 import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
-import { type RoutineContext, segmentsBeforeRepair } from './routine.ts'
+import { type RoutineContext, segmentsBeforeRepair } from './routine-changes.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
-import { isBeforeProducers } from '../verify/writer-era.ts'
+import { isBeforeProducers } from '../verify/older-releases.ts'
 
 /**
  * The number of segments that are verified one by one, before the whole log is verified at once

@@ -3,14 +3,14 @@
  * undo the repair.
  */
 import { join } from 'node:path'
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import {
   type BackupManifest,
   type FileSystem,
   LOG_SUFFIX,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { isBackupUnfinished } from '../../sources/locate/backup-manifests.ts'
+import { isBackupUnfinished } from '../../sources/locate/partition/backup-manifests.ts'
 import { writtenSinceInterruption } from './interrupted.ts'
 import { endOfBatches } from './end-of-batches.ts'
 

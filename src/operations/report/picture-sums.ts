@@ -3,8 +3,8 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { LogWalk } from '../../storage/index.ts'
 import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
 import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
-import { addRate, newRate } from '../summary/stats-rate.ts'
-import { type TransactionOverview, TransactionSums } from '../summary/transactions.ts'
+import { addRate, newRate } from '../summary/record-rate.ts'
+import { type TransactionOverview, TransactionSums } from '../transactions/run.ts'
 
 /** The maximum number of completed transactions in a picture. The longest are kept. */
 const MAX_SPANS = 200
@@ -18,7 +18,7 @@ export interface TransactionSpans extends Pick<TransactionOverview, 'open' | 'ho
 
 /**
  * Accumulates, batch by batch, the figures from which `report` draws a partition
- * (operations/report/partition.ts): the totals of each segment, the write rate and the
+ * (operations/report/partition-picture.ts): the totals of each segment, the write rate and the
  * transactions.
  */
 export class PictureSums {

@@ -4,11 +4,11 @@ import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { LogWalk } from '../../storage/index.ts'
 import { RecordCount, TimeSpan } from '../summary/record-count.ts'
-import { addRate, newRate } from '../summary/stats-rate.ts'
+import { addRate, newRate } from '../summary/record-rate.ts'
 import type { KnownCount } from '../summary/topics.ts'
 import type { PartitionWatcher } from '../verify/watcher.ts'
 import { PictureSums } from './picture-sums.ts'
-import { storedStartOf } from '../../sources/locate/log-start.ts'
+import { storedStartOf } from '../../sources/locate/partition/log-start.ts'
 
 /**
  * Collects a partition's figures for `report` while `verify` walks its log, so that the log need

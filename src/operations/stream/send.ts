@@ -1,5 +1,5 @@
 /**
- * Sends the byte ranges of a plan (operations/stream/plan.ts) to a socket or a writable stream for
+ * Sends the byte ranges of a plan (operations/stream/plan-stream.ts) to a socket or a writable stream for
  * the `stream` command, with sendfile where that is possible.
  */
 import { connect, type Socket } from 'node:net'
@@ -17,7 +17,7 @@ import {
 } from '../../storage/index.ts'
 import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import { refuse } from '../../sources/omission.ts'
-import type { StreamPlan, StreamRange } from './plan.ts'
+import type { StreamPlan, StreamRange } from './plan-stream.ts'
 
 /** The amount that was sent, and the speed. */
 export interface StreamResult {

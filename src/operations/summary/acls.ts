@@ -5,8 +5,8 @@ import {
   PATTERNS,
   RESOURCES,
   WILDCARD,
-} from '../../internal-topics/metadata/access-control-list.ts'
-import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
+} from '../../kafka/internal-topics/metadata/access-control-list.ts'
+import type { AccessControlEntryRecord } from '../../kafka/protocol/messages/access-control-entry-record.ts'
 
 /**
  * One ACL entry, with the names that kafka-acls.sh prints. An unknown code is given as its number.

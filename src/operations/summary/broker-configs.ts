@@ -2,9 +2,9 @@
 import {
   brokerSettingsAt,
   isSensitiveSetting,
-} from '../../internal-topics/configs/kafka-broker-settings.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataState } from '../../internal-topics/metadata/state.ts'
+} from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataState } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 
 /**
  * A config that was set while the cluster ran. The settings of `server.properties` are not in the

@@ -4,8 +4,11 @@
  */
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  levelName,
+  METADATA_VERSION_FEATURE,
+} from '../../kafka/internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   hasLiveWriter,
@@ -19,40 +22,40 @@ import {
 } from '../../storage/index.ts'
 import { dumpEntries } from '../dump/entries.ts'
 import { EXPIRY_HINT } from '../../sources/hints.ts'
-import { dumpTarget, type DumpKind } from '../../sources/locate/file-target.ts'
-import { inspectLog } from '../../sources/locate/partition-log.ts'
+import { dumpTarget, type DumpKind } from '../../sources/locate/files/dump-target.ts'
+import { inspectLog } from '../../sources/locate/partition/inspect-log.ts'
 import type { FilePath, PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
+import { usedBytesOf } from '../../sources/locate/partition/used-sizes.ts'
 import type { Source, TopicChoice } from '../../sources/locate/source.ts'
-import { topicSettings } from '../../sources/locate/topic-settings.ts'
-import { segmentPaths } from '../../sources/locate/segment-files.ts'
+import { topicSettings } from '../../sources/locate/partition/topic-settings.ts'
+import { segmentPaths } from '../../sources/locate/files/segment-paths.ts'
 import { type OperationOptions, walkToEndSync, walkToEnd } from '../../sources/operation.ts'
 import { FindingList, type SeverityCounts } from '../../sources/finding-list.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { findFullDisks, RETAIN_PURPOSE } from '../verify/full-disk.ts'
-import { bytesToVerify } from '../verify/plan.ts'
+import { bytesToVerify } from '../verify/thread-plan.ts'
 import { verifyPaths } from '../verify/run.ts'
-import { zooKeeperReleases } from '../verify/writer-era.ts'
-import { collectDataError } from '../../sources/attempt.ts'
+import { zooKeeperReleases } from '../verify/older-releases.ts'
+import { collectDataError } from '../../sources/collect-data-error.ts'
 import { segmentStats } from './segment-stats.ts'
 import { bashQuoted, shellQuoted } from '../../base/text/shell-quoted.ts'
-import { livePartitions, requireResolvedLogDir } from '../../sources/locate/nodes.ts'
-import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import { livePartitions, requireResolvedLogDir } from '../../sources/locate/cluster/nodes.ts'
+import { placementNotes, remoteNotes } from '../../kafka/internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import {
   mirrorLackNotes,
   type MirrorState,
   readMirrorState,
-} from '../../internal-topics/placement/mirror-state.ts'
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
 import { stillLostIn } from '../../sources/losses/mirror-gaps.ts'
 import { offsetsOfLog } from './offsets.ts'
-import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
-import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { isKafkaInternalTopic } from '../../kafka/internal-topics/internal-topics.ts'
+import { metadataFileNotes } from '../../kafka/internal-topics/metadata/read-metadata-image.ts'
 import { checkTopicPlacement } from '../verify/topic-placement.ts'
 import { logDirsByNode } from '../verify/nodes.ts'
-import { onListing } from '../../sources/locate/live-partition.ts'
-import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
-import { displayTarget } from '../dump/named-files.ts'
+import { onListing } from '../../sources/locate/partition/live-partition.ts'
+import { metadataModeOf } from '../../kafka/internal-topics/placement/zookeeper.ts'
+import { displayTarget } from '../dump/display-paths.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /** The value of one fact about a path. */

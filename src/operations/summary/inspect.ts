@@ -1,6 +1,6 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Log } from '../../storage/index.ts'
-import { inspectLog } from '../../sources/locate/partition-log.ts'
+import { inspectLog } from '../../sources/locate/partition/inspect-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { SoundLog } from './sound-log.ts'
 import { findSegmentEnd } from '../../sources/scan/segment-end.ts'

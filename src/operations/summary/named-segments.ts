@@ -8,7 +8,7 @@ import {
   findSegments,
   type SegmentPaths,
   segmentPathsIn,
-} from '../../sources/locate/segment-files.ts'
+} from '../../sources/locate/files/segment-paths.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { countedAfter, type WalkOptions, walkToEnd } from '../../sources/operation.ts'
 import { type RowName, rowNamer } from './row-names.ts'
@@ -17,8 +17,8 @@ import {
   onListing,
   PartitionDeletedError,
   walkOnListing,
-} from '../../sources/locate/live-partition.ts'
-import { PinnedTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
+} from '../../sources/locate/partition/live-partition.ts'
+import { PinnedTopics, WHOLE_LOG } from '../../sources/locate/partition/pinned-topics.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets, type SegmentEnds } from '../../sources/losses/missing-offsets.ts'
 import {
@@ -26,7 +26,7 @@ import {
   type PartitionPath,
   resolveEach,
 } from '../../sources/locate/resolve-path.ts'
-import { collectDataError } from '../../sources/attempt.ts'
+import { collectDataError } from '../../sources/collect-data-error.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'

@@ -15,7 +15,7 @@ import {
   type SizeOmission,
   topicNotes,
   type UnmeasuredReplica,
-} from './omissions.ts'
+} from './replica-size-notes.ts'
 
 /** The size of a topic with all its replicas. */
 export interface ReplicatedSize {

@@ -21,8 +21,8 @@ import {
   OFFSET_INDEX_ENTRY_BYTES,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
-import { walkSegmentAt } from './segment-batches.ts'
+import type { SegmentPaths } from '../../sources/locate/files/segment-paths.ts'
+import { walkSegmentAt } from './walk-segment-at.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'
 

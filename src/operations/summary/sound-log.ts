@@ -4,7 +4,7 @@
  */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { remoteOffsetsOf } from '../../kafka/internal-topics/placement/tiering.ts'
 import {
   findContiguousEnd,
   LogSegment,

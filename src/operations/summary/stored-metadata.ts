@@ -3,9 +3,9 @@
  * operations/summary/metadata.ts builds.
  */
 import { basename, dirname } from 'node:path'
-import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
-import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import { MetadataChoice } from '../../sources/locate/metadata-choice.ts'
+import { quorumOf } from '../../kafka/internal-topics/metadata/quorum.ts'
+import { usesZooKeeper } from '../../kafka/internal-topics/placement/zookeeper.ts'
+import { MetadataChoice } from '../../sources/locate/metadata/metadata-choice.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { type ClusterMetadata, metadataOfNode, type MetadataCopySummary } from './metadata.ts'
 import {
@@ -13,17 +13,17 @@ import {
   metadataCopiesIn,
   absentCopyNotes,
   withCopiesBelow,
-} from '../../sources/locate/metadata-copies.ts'
+} from '../../sources/locate/metadata/find-copies.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   METADATA_DIR_NAME,
   readFirstSegments,
   readStandaloneSnapshot,
-} from '../../internal-topics/metadata/log.ts'
-import { parseSnapshotName } from '../../internal-topics/metadata/snapshot-files.ts'
-import { dumpTarget } from '../../sources/locate/file-target.ts'
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { parseSnapshotName } from '../../kafka/internal-topics/metadata/snapshot-files.ts'
+import { dumpTarget } from '../../sources/locate/files/dump-target.ts'
 import type { FilePath, ResolvedPath } from '../../sources/locate/resolve-path.ts'
-import { findDecoders } from '../../sources/read/internal-hint.ts'
+import { findDecoders } from '../../read/print/internal-topic-hint.ts'
 import { segmentBases, topicIdIn } from '../../storage/index.ts'
 
 /**

@@ -5,7 +5,7 @@
  */
 import { resolve } from 'node:path'
 import { remoteSegmentsOf } from '../../sources/tiered/bucket.ts'
-import { validEnd } from '../../sources/tiered/chain.ts'
+import { validEnd } from '../../sources/tiered/segment-chain.ts'
 import type { PartitionView } from '../../sources/tiered/partition-view.ts'
 import {
   remoteSegmentDamage,
@@ -13,7 +13,7 @@ import {
   RemoteGapError,
 } from '../../sources/tiered/remote-log.ts'
 import type { RemoteSegment } from '../../sources/tiered/remote-segment.ts'
-import { remoteSegmentFiles, withDirectory } from '../../sources/tiered/segment-files.ts'
+import { remoteSegmentFiles, withDirectory } from '../../sources/tiered/remote-files.ts'
 import { REQUESTS_AT_ONCE } from '../../sources/objects/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import type { TieredPartitions } from '../../sources/mount/tiered-partitions.ts'

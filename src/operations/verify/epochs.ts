@@ -1,4 +1,4 @@
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import {

@@ -4,7 +4,7 @@
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import type { Cure, Finding } from '../../sources/finding.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'

@@ -4,12 +4,12 @@
  * the entries.
  */
 import { closeAfter } from '../../base/close-after.ts'
-import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
+import type { IndexType, SegmentIndex } from '../../sources/locate/files/segment-index.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { PartitionListing } from '../../sources/scan/partition-listing.ts'
 import { join } from 'node:path'
-import type { SegmentPaths } from '../../sources/locate/segment-files.ts'
+import type { SegmentPaths } from '../../sources/locate/files/segment-paths.ts'
 import {
   ABORTED_TXN_BYTES,
   type FileSystem,
@@ -23,7 +23,7 @@ import {
   FindingReporter,
   isAtLeast,
 } from '../../sources/finding.ts'
-import { ProducerReplay } from './replay.ts'
+import { ProducerReplay } from './producer-replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 

@@ -3,7 +3,7 @@
  * end. `MissingOffsets` (sources/losses/missing-offsets.ts) decides whether they are lost, were
  * removed on purpose or are in doubt, and this file turns that into findings of `verify`.
  */
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import type { Cure, FindingCode, FindingReporter, CureOverrides } from '../../sources/finding.ts'
 import {
   type Absence,

@@ -3,15 +3,18 @@
  * whole cluster.
  */
 import { dirname, join } from 'node:path'
-import { METADATA_DIR_NAME, type MetadataLog } from '../../internal-topics/metadata/log.ts'
-import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
-import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import {
+  METADATA_DIR_NAME,
+  type MetadataLog,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { quorumOf } from '../../kafka/internal-topics/metadata/quorum.ts'
+import { logDirectoryAt } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import { usesZooKeeper } from '../../kafka/internal-topics/placement/zookeeper.ts'
 import { type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
-import type { ClusterPaths } from '../../sources/locate/cluster-paths.ts'
-import type { MetadataCopy } from '../../sources/locate/metadata-copy.ts'
+import type { ClusterPaths } from '../../sources/locate/cluster/cluster-paths.ts'
+import type { MetadataCopy } from '../../sources/locate/metadata/metadata-copy.ts'
 import type { LogDirPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 

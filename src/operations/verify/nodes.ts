@@ -4,10 +4,10 @@
  * directory.
  */
 import { dirname } from 'node:path'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import type { MetadataState } from '../../internal-topics/metadata/state.ts'
-import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
-import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import type { MetadataState } from '../../kafka/internal-topics/metadata/metadata-state.ts'
+import { logDirectoryAt } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
+import { usesZooKeeper } from '../../kafka/internal-topics/placement/zookeeper.ts'
 import type { LogDirPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 

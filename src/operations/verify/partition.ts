@@ -5,7 +5,7 @@
  * checkpoints of the log directory and looks for lost offsets.
  */
 import { basename, join, resolve } from 'node:path'
-import { positionAmong } from '../../base/collections/count-while.ts'
+import { positionAmong } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
@@ -16,7 +16,7 @@ import {
   readPartitionMetadata,
   storedOffsetsOf,
 } from '../../storage/index.ts'
-import type { LoadState } from '../../sources/start-checks/trial.ts'
+import type { LoadState } from '../../sources/start-checks/load-trial.ts'
 import {
   type FindingReporter,
   type CureOverrides,
@@ -26,16 +26,16 @@ import {
 import type { OffsetSpan } from '../../sources/losses/missing-offsets.ts'
 import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import { EpochCheck } from './epochs.ts'
-import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'
+import { listPartition, snapshotPath, type PartitionFiles } from './partition-files.ts'
 import type { SoundBatch } from './log.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
-import { verifyLoad } from '../../sources/start-checks/findings.ts'
-import { ProducerReplay, type ReplayedMarker } from './replay.ts'
+import { verifyLoad } from '../../sources/start-checks/verify-load.ts'
+import { ProducerReplay, type ReplayedMarker } from './producer-replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 import type { PartitionWatcher } from './watcher.ts'
-import { isBeforeProducers } from './writer-era.ts'
-import { LiveWriterFilter } from './writer-steps.ts'
+import { isBeforeProducers } from './older-releases.ts'
+import { LiveWriterFilter } from './live-writer-filter.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 
 /**

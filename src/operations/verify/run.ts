@@ -1,7 +1,7 @@
 /**
  * The main walk of `verify`. It goes through the log directories, partition directories and single
  * files that the user named, verifies each partition (operations/verify/partition.ts), and checks
- * it against the files of its log directory (operations/verify/root.ts). At the end it compares the
+ * it against the files of its log directory (operations/verify/log-dir.ts). At the end it compares the
  * log directories of each node. The walk is a synchronous generator, which
  * operations/verify/source.ts drives.
  *
@@ -47,14 +47,14 @@ import {
   resolveEach,
 } from '../../sources/locate/resolve-path.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
-import { LOG_DIR_FILE_NAMES, LogDirCheck } from './root.ts'
+import { LOG_DIR_FILE_NAMES, LogDirCheck } from './log-dir.ts'
 import { checkBootstrap, checkLoneSnapshot } from '../../sources/start-checks/metadata-files.ts'
 import {
   checkClusterFiles,
   checkDuplicatePartitions,
   sharedIdHint,
-} from '../../sources/start-checks/data-root.ts'
-import { compareLogDirs } from '../../sources/start-checks/log-directories.ts'
+} from '../../sources/start-checks/log-dir-checks.ts'
+import { compareLogDirs } from '../../sources/start-checks/sibling-log-dirs.ts'
 import {
   loadMetadata,
   metadataLogs,
@@ -63,15 +63,18 @@ import {
 } from '../../sources/start-checks/metadata-log.ts'
 import { reportNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
-import { BOOTSTRAP_NAME, METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  BOOTSTRAP_NAME,
+  METADATA_DIR_NAME,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { QUORUM_STATE_NAME } from '../../kafka/internal-topics/metadata/quorum-state.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import {
   type ListedPartition,
   PartitionDeletedError,
   unlessDeleted,
   walkOnListing,
-} from '../../sources/locate/live-partition.ts'
+} from '../../sources/locate/partition/live-partition.ts'
 import { countedAfter } from '../../sources/operation.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 

@@ -3,7 +3,7 @@ import { besideWorkers, type WalkOptions, walkToEnd } from '../../sources/operat
 import { ChunksAhead } from '../../sources/parallel/chunks.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import type { VerifiedPartition, VerifyAhead } from './ahead.ts'
-import { planVerifyWork } from './plan.ts'
+import { planVerifyWork } from './thread-plan.ts'
 import { verifyPaths, type VerifyPathsOptions, type VerifyTotals } from './run.ts'
 
 export interface ThreadedVerifyOptions extends Omit<

@@ -1,11 +1,11 @@
 import { basename } from 'node:path'
 import { parsePartitionDir } from '../../storage/index.ts'
 import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
-import { checkDuplicatePartitions } from '../../sources/start-checks/data-root.ts'
+import { checkDuplicatePartitions } from '../../sources/start-checks/log-dir-checks.ts'
 import { metadataLogs } from '../../sources/start-checks/metadata-log.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
-import { LogDirCheck } from './root.ts'
+import { LogDirCheck } from './log-dir.ts'
 
 /**
  * Reports the partitions of the topics of `verify --topic` that a node has lost or has twice. A

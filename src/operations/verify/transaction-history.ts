@@ -6,7 +6,7 @@ export const MAX_PRODUCERS = 500_000
 /**
  * Records what the batches and markers of a log prove about its transactions, so that `verify` can
  * check snapshots and transaction indexes against it. Unlike the replay of the producer state
- * (operations/verify/replay.ts), it never takes state from a snapshot, so it stays valid in a log
+ * (operations/verify/producer-replay.ts), it never takes state from a snapshot, so it stays valid in a log
  * with gaps. It relies on the cleaner removing a marker only after all batches of its transaction.
  */
 export class TransactionHistory {

@@ -10,7 +10,7 @@ import {
 import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import { IndexEntries } from './entry-reader.ts'
 import type { SoundBatch } from './log.ts'
-import type { ReplayedMarker } from './replay.ts'
+import type { ReplayedMarker } from './producer-replay.ts'
 
 interface Entry {
   readonly n: number

@@ -1,8 +1,11 @@
 import { basename } from 'node:path'
 import type { FileSystem } from '../../storage/index.ts'
 import type { FindingReporter } from '../../sources/finding.ts'
-import { isReadableIfNamed, SkippedEntrySearch } from '../../sources/locate/passed-over.ts'
-import { proposedCommandLine } from '../../sources/locate/passed-over-note.ts'
+import {
+  isReadableIfNamed,
+  SkippedEntrySearch,
+} from '../../sources/locate/skipped/skipped-entries.ts'
+import { proposedCommandLine } from '../../sources/locate/skipped/skipped-entry-notes.ts'
 
 /**
  * Reports a subdirectory that `verify` skips, because it is no part of the partition or log

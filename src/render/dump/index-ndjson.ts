@@ -1,4 +1,4 @@
-import type { IndexDump } from '../../operations/dump/source-indexes.ts'
+import type { IndexDump } from '../../operations/dump-index/run.ts'
 import { entryFields } from './ndjson.ts'
 import type { IndexProblem } from '../../operations/verify/indexes.ts'
 import { problemsByEntry } from './index-text.ts'

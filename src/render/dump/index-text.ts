@@ -1,9 +1,9 @@
-import type { IndexDump } from '../../operations/dump/source-indexes.ts'
-import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
+import type { IndexDump } from '../../operations/dump-index/run.ts'
+import type { IndexType, SegmentIndex } from '../../sources/locate/files/segment-index.ts'
 import { formatCount, formatTime, plural } from '../format.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'
-import type { IndexMap } from '../../operations/dump/index-map.ts'
-import type { IndexRow } from '../../operations/dump/index-rows.ts'
+import type { IndexMap } from '../../operations/dump-index/map.ts'
+import type { IndexRow } from '../../operations/dump-index/rows.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
 export interface IndexTextOptions {

@@ -10,8 +10,8 @@ import {
   decodeInternalRecord,
   type DecodedMessage,
   type DecodedRecord,
-} from '../../internal-topics/internal-records.ts'
-import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
+} from '../../kafka/internal-topics/internal-records.ts'
+import type { InternalDecoder } from '../../kafka/internal-topics/internal-topics.ts'
 import type { Place } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -19,14 +19,14 @@ import { decompress } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { decrementSequence } from '../../records/sequences.ts'
 import type { LogRecord } from '../../records/record.ts'
-import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
+import type { RemoteLogRecord } from '../../kafka/protocol/messages/remote-log-records.ts'
 import type { DumpRules, ProducerSnapshotEntry } from '../../storage/index.ts'
-import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
+import { TRANSACTION_STATES } from '../../kafka/internal-topics/transaction-states.ts'
 import { readControlContent } from '../../operations/dump/control-record.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
-import type { DumpTarget } from '../../sources/locate/file-target.ts'
+import type { DumpTarget } from '../../sources/locate/files/dump-target.ts'
 import { javaUtf8 } from '../../operations/dump/java-utf8.ts'
 import { remoteLogText } from '../remote-log-text.ts'
 

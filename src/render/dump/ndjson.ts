@@ -7,9 +7,9 @@ import type { Batch } from '../../records/batch.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
-import type { DumpTarget } from '../../sources/locate/file-target.ts'
-import { writeRecordJson } from '../../sources/read/record-json.ts'
-import { type NextView, viewsOfRecords } from '../../sources/read/record-view.ts'
+import type { DumpTarget } from '../../sources/locate/files/dump-target.ts'
+import { writeRecordJson } from '../../read/print/record-json.ts'
+import { type NextView, viewsOfRecords } from '../../read/selection/record-view.ts'
 
 /**
  * The NDJSON format of `dump`, with one line for each batch or entry. Batches have Kafka's field

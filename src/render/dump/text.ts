@@ -1,5 +1,5 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
+import { decodeInternalRecord } from '../../kafka/internal-topics/internal-records.ts'
 import {
   encodedPieces,
   LARGE_BYTES,
@@ -12,7 +12,7 @@ import { readControlContent } from '../../operations/dump/control-record.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
-import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
+import type { DumpKind, DumpTarget } from '../../sources/locate/files/dump-target.ts'
 import { decodedToText } from '../record-text.ts'
 import { formatTime, plural } from '../format.ts'
 import { escapeLine, escapeText } from '../../base/text/escape.ts'

@@ -1,4 +1,4 @@
-import type { CleanerBound, CompactionPass } from '../../operations/repair/compact.ts'
+import type { CleanerBound, CompactionPass } from '../../operations/compact/run.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import { formatBytes, formatCount, formatLogOffsets } from '../table.ts'
 import { repairText, type RepairTextOptions } from './result.ts'

@@ -1,8 +1,8 @@
-import type { EraseResult } from '../../operations/repair/erase.ts'
+import type { EraseResult } from '../../operations/erase/run.ts'
 import { formatCount, plural, sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { repairText, type RepairTextOptions } from './result.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 
 const MAX_SHOWN_RANGES = 20
 

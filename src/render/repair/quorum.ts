@@ -1,5 +1,5 @@
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { QuorumRevival } from '../../operations/repair/quorum/revive.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import type { QuorumRevival } from '../../operations/recover/quorum/run.ts'
 import { sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { repairText, type RepairTextOptions } from './result.ts'

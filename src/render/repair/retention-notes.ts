@@ -1,7 +1,7 @@
 /** Words the warnings and notes that the `retain` command prints around its plan. */
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { KeptLog, RetentionImpact } from '../../operations/repair/retention-outlook.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import type { KeptLog, RetentionImpact } from '../../operations/retain/impact.ts'
 import { formatBytes } from '../format.ts'
 import type { RepairCommandText } from '../../sources/hints.ts'
 

@@ -4,9 +4,9 @@
  */
 import { basename } from 'node:path'
 import { escapeLine } from '../../base/text/escape.ts'
-import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
-import type { RetentionPass } from '../../operations/repair/retain.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { RetentionOutcome, SparedPartition } from '../../operations/retain/run.ts'
+import type { RetentionPass } from '../../operations/retain/partition.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import { LOG_SUFFIX, parsePartitionDir } from '../../storage/index.ts'
 import { formatBytes, formatCount, plural } from '../format.ts'
 import { renderTable } from '../table.ts'

@@ -3,7 +3,7 @@
  * into a new directory.
  */
 import { basename, resolve } from 'node:path'
-import type { Replacement, SalvageResult } from '../../operations/repair/salvage.ts'
+import type { Replacement, SalvageResult } from '../../operations/recover/salvage.ts'
 import { formatLogOffsets, plural } from '../format.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'

@@ -1,4 +1,4 @@
-import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import type { TopicConfigs } from '../../kafka/internal-topics/placement/topic-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
 /**

@@ -2,8 +2,12 @@
 import { shortList } from '../../base/text/short-list.ts'
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
-import type { DamageMark, IndexDensity, SegmentBlock } from '../../operations/report/partition.ts'
-import type { RateStats } from '../../operations/summary/stats-rate.ts'
+import type {
+  DamageMark,
+  IndexDensity,
+  SegmentBlock,
+} from '../../operations/report/partition-picture.ts'
+import type { RateStats } from '../../operations/summary/record-rate.ts'
 import {
   formatBytes,
   formatCount,

@@ -1,4 +1,4 @@
-import type { PartitionPicture } from '../../operations/report/partition.ts'
+import type { PartitionPicture } from '../../operations/report/partition-picture.ts'
 import type { TransactionSpans } from '../../operations/report/picture-sums.ts'
 import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { formatCount, formatLogOffsets, formatOffsets, plural } from '../format.ts'

@@ -3,12 +3,12 @@
  * partition.
  */
 import { basename } from 'node:path'
-import type { Report } from '../../operations/report/collect.ts'
-import type { PartitionPicture } from '../../operations/report/partition.ts'
+import type { Report } from '../../operations/report/run.ts'
+import type { PartitionPicture } from '../../operations/report/partition-picture.ts'
 import type { Finding } from '../../sources/finding.ts'
-import { verdictOf } from '../findings-text.ts'
+import { verdictOf } from '../verify-text.ts'
 import { formatBytes, formatCount, formatTime, plural, sentence } from '../format.ts'
-import { shortPath } from '../notes-text.ts'
+import { shortPath } from '../verify-notes.ts'
 import { factRows } from '../summary/info.ts'
 import { rateChart, segmentsChart } from './charts.ts'
 import { Html, markup } from './html.ts'

@@ -1,6 +1,6 @@
 /** Renders the tables of topics and consumer groups in the HTML page of the `report` command. */
-import type { Report, TopicRow } from '../../operations/report/collect.ts'
-import type { GroupSummary } from '../../operations/summary/groups.ts'
+import type { Report, TopicRow } from '../../operations/report/run.ts'
+import type { GroupSummary } from '../../operations/groups/list-groups.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, plural } from '../format.ts'
 import { BEYOND_END, PROBLEMS } from '../summary/groups.ts'
 import { steps } from './charts.ts'

@@ -1,5 +1,5 @@
 import type { Severity } from '../../sources/finding.ts'
-import { shortVerdict } from '../findings-text.ts'
+import { shortVerdict } from '../verify-text.ts'
 import { formatBytes } from '../format.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 

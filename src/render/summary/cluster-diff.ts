@@ -3,10 +3,10 @@
  * replica, and what electing it as the leader would lose.
  */
 import { dirname } from 'node:path'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import type { DamagedOffsets } from '../../operations/diff/replica-log.ts'
 import type { Loss } from '../../operations/diff/replica-losses.ts'
-import type { PartitionStates, ReplicaState } from '../../operations/diff/replica-states.ts'
+import type { PartitionStates, ReplicaState } from '../../operations/diff/cluster.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { formatCount, formatOffsets, plural, renderTable, textWidth } from '../table.ts'
 import { wrap, wrapHint } from '../wrap.ts'

@@ -1,5 +1,5 @@
 import { escapeLine } from '../../base/text/escape.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type {
   ClusterTransaction,
   ClusterTransactions,

@@ -1,4 +1,4 @@
-import type { EpochRange } from '../../operations/summary/epoch-ends.ts'
+import type { EpochRange } from '../../operations/summary/epochs.ts'
 import { formatCount, renderTable } from '../table.ts'
 
 /** A row for each leader epoch. */

@@ -2,7 +2,7 @@
  * Renders the results of the `groups` command: the list of consumer groups, one group in detail,
  * and a reset of offsets.
  */
-import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
+import type { GroupOffset, GroupSummary } from '../../operations/groups/list-groups.ts'
 import { formatCount, formatTime, plural, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'

@@ -1,7 +1,7 @@
 import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
-import { shortVerdict, verdictOf } from '../findings-text.ts'
+import { shortVerdict, verdictOf } from '../verify-text.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 

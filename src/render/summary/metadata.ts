@@ -1,6 +1,9 @@
 import { basename, dirname } from 'node:path'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  levelName,
+  METADATA_VERSION_FEATURE,
+} from '../../kafka/internal-topics/metadata/releases.ts'
 import type {
   ListenerSummary,
   MetadataSummary,

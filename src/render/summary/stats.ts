@@ -1,6 +1,6 @@
-import type { SizeStats } from '../../operations/summary/stats-sizes.ts'
-import type { DistinctCount } from '../../operations/summary/stats-distinct.ts'
-import type { CodecShare, PartitionStats } from '../../operations/summary/stats.ts'
+import type { SizeStats } from '../../operations/stats/size-histogram.ts'
+import type { DistinctCount } from '../../operations/stats/distinct-counter.ts'
+import type { CodecShare, PartitionStats } from '../../operations/stats/sums.ts'
 import { bar, sparkline } from '../bars.ts'
 import { bytesToText } from '../record-text.ts'
 import {

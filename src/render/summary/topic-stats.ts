@@ -1,7 +1,7 @@
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { UncountedLog } from '../../operations/summary/set-aside.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import type { UncountedLog } from '../../operations/stats/uncounted-logs.ts'
 import { escapeLine } from '../../base/text/escape.ts'
-import type { TopicStats } from '../../operations/summary/topic-stats.ts'
+import type { TopicStats } from '../../operations/stats/by-topic.ts'
 import { formatBytes, formatCount, renderTable } from '../table.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { escapeLine } from '../../base/text/escape.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import type { ListedTopic } from '../../operations/summary/topics.ts'
 import { renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'

@@ -2,7 +2,7 @@ import type {
   LastTransactions,
   OpenTransaction,
   StableOffsetHolder,
-} from '../../operations/summary/transactions.ts'
+} from '../../operations/transactions/run.ts'
 import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import { markerCommand, type RepairCommandText } from '../../sources/hints.ts'

@@ -9,9 +9,9 @@ import {
   PATTERNS,
   RESOURCES,
   WILDCARD,
-} from '../../internal-topics/metadata/access-control-list.ts'
-import { RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
-import type { AccessControlEntryRecord as Acl } from '../../protocol/messages/access-control-entry-record.ts'
+} from '../../kafka/internal-topics/metadata/access-control-list.ts'
+import { RECORD_LEVELS } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { AccessControlEntryRecord as Acl } from '../../kafka/protocol/messages/access-control-entry-record.ts'
 import type { AdoptionSource } from './source.ts'
 
 interface Topic {

@@ -5,19 +5,19 @@
  *
  * It first plans the topics and recovers the logs in memory, as a trial (server/adopt/trial.ts). It
  * then copies the files under temporary names, renames the copies into place and writes the
- * metadata. A journal (storage/opening/unfinished.ts) lets a killed adoption be rolled back.
+ * metadata. A journal (storage/journal/journal.ts) lets a killed adoption be rolled back.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { correctedDirName } from '../../internal-topics/folder-name.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
-import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
+import { correctedDirName } from '../../kafka/internal-topics/misnamed-partition-dir.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { readMetadata } from '../../kafka/internal-topics/metadata/read-metadata-image.ts'
+import { releaseOfLevel } from '../../kafka/internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   type ConfigProperties,
@@ -44,7 +44,7 @@ import {
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { type ArrivingTopic, registrationOf } from '../metadata/registration.ts'
 import { planAdoptedConfigs, type PlannedConfigs } from './configs.ts'
-import { renewOffsets } from './offsets.ts'
+import { renewOffsets } from './renew-offsets.ts'
 import {
   CHECKPOINTS,
   type AdoptionSource,
@@ -54,19 +54,19 @@ import {
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { createRegisteredPartitions } from '../../internal-topics/placement/keep-registered.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { createRegisteredPartitions } from '../../kafka/internal-topics/placement/create-registered-partitions.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
-import type { PreviousRetention } from '../../internal-topics/placement/destination-configs.ts'
+import type { PreviousRetention } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { StoredAccess } from '../security/access.ts'
 import { aclNotes, aclsToAdopt } from './acls.ts'
 import { copyFiles } from './copy-partition.ts'
 import { rollBackKilledAdoption, legacyStagingDirOf } from './unfinished.ts'
 import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import { plannedLevel, sourceLevel, wantedNode } from './node.ts'
-import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import { plannedLevel, sourceLevel, wantedNode } from './node-identity.ts'
+import { partitionDirsIn } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
 
 export interface AdoptOptions {
   /** Configs for all adopted topics. They override the configs that the topics had. */

@@ -3,8 +3,8 @@
  * directory.
  */
 import type { InvalidArgumentError } from '../../base/errors.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
+import { compactionOf } from '../../kafka/internal-topics/placement/compaction.ts'
 import {
   configsOfCopy,
   findRemovingChange,
@@ -13,8 +13,11 @@ import {
   hasPolicy,
   CLEANUP_POLICY,
   retentionOff,
-} from '../../internal-topics/placement/destination-configs.ts'
-import { type ConfigLayers, TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
+import {
+  type ConfigLayers,
+  TopicConfigs,
+} from '../../kafka/internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import type { AdoptionSource } from './source.ts'
 

@@ -1,10 +1,10 @@
 /**
  * Cleans up after a `kafkats adopt` that was killed. Such a run leaves a journal in the log
- * directory, which names the partitions that it was writing (storage/opening/unfinished.ts).
+ * directory, which names the partitions that it was writing (storage/journal/journal.ts).
  */
 import { createHash } from 'node:crypto'
 import { join, resolve } from 'node:path'
-import { createRegisteredPartitions } from '../../internal-topics/placement/keep-registered.ts'
+import { createRegisteredPartitions } from '../../kafka/internal-topics/placement/create-registered-partitions.ts'
 import {
   retiredDirName,
   diskFileSystem as fs,

@@ -1,8 +1,8 @@
-import { refusal } from '../../client/refusal.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
 import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../base/errors.ts'
 import { sleep } from '../../base/platform/timers.ts'
-import type { DirectoryData } from '../../protocol/messages/assign-replicas-to-dirs-request.ts'
+import type { DirectoryData } from '../../kafka/protocol/messages/assign-replicas-to-dirs-request.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ASSIGN_DIRECTORIES } from './exchanges.ts'
 

@@ -1,11 +1,11 @@
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
+import type { AccessControlList } from '../../kafka/internal-topics/metadata/access-control-list.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { type Authorizer, configuredAuthorizer } from '../security/authorizer.ts'
 import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_ACLS } from './exchanges.ts'
-import type { ClusterImage } from './metadata.ts'
+import type { ClusterImage } from './observed-metadata.ts'
 
 const TIMEOUT_MS = 5000
 /** The code of Kafka's wildcard in each enum of an ACL filter. */

@@ -1,17 +1,17 @@
-import { refusal } from '../../client/refusal.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
-import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../protocol/frame.ts'
+import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../kafka/protocol/frame.ts'
 import type {
   CreatableTopic,
   CreateTopicsRequest,
-} from '../../protocol/messages/create-topics-request.ts'
-import type { CreateTopicsResponse } from '../../protocol/messages/create-topics-response.ts'
+} from '../../kafka/protocol/messages/create-topics-request.ts'
+import type { CreateTopicsResponse } from '../../kafka/protocol/messages/create-topics-response.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerSetting } from '../config/broker-settings.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { type InternalTopic, internalTopic } from '../topics/internal-topics.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
-import { CREATE_TOPICS } from '../../client/exchanges.ts'
+import { CREATE_TOPICS } from '../../kafka/client/exchanges.ts'
 import { ENVELOPE } from './exchanges.ts'
 import { envelopeOf } from './forwarding.ts'
 

@@ -1,10 +1,10 @@
-import { type OpenConnection, openConnection } from '../../client/open-connection.ts'
-import type { Brokers } from '../../client/cluster.ts'
-import type { InterNodeCredentials } from '../../client/credentials.ts'
-import type { Exchange } from '../../client/exchanges.ts'
-import type { NodeConnection, Pause } from '../../client/node-connection.ts'
-import { refusal } from '../../client/refusal.ts'
-import type { ClusterImage } from './metadata.ts'
+import { type OpenConnection, openConnection } from '../../kafka/client/open-connection.ts'
+import type { Brokers } from '../../kafka/client/cluster.ts'
+import type { InterNodeCredentials } from '../../kafka/client/credentials.ts'
+import type { Exchange } from '../../kafka/client/exchanges.ts'
+import type { NodeConnection, Pause } from '../../kafka/client/node-connection.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
+import type { ClusterImage } from './observed-metadata.ts'
 import { endpointOf } from './nodes.ts'
 
 /** The default of `replica.socket.timeout.ms`. */

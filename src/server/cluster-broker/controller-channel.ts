@@ -1,7 +1,7 @@
-import type { InterNodeCredentials } from '../../client/credentials.ts'
-import type { Exchange } from '../../client/exchanges.ts'
-import type { Address, NodeConnection } from '../../client/node-connection.ts'
-import { type OpenConnection, openConnection } from '../../client/open-connection.ts'
+import type { InterNodeCredentials } from '../../kafka/client/credentials.ts'
+import type { Exchange } from '../../kafka/client/exchanges.ts'
+import type { Address, NodeConnection } from '../../kafka/client/node-connection.ts'
+import { type OpenConnection, openConnection } from '../../kafka/client/open-connection.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../base/errors.ts'
 import {
@@ -11,7 +11,7 @@ import {
   setInterval,
   sleep,
 } from '../../base/platform/timers.ts'
-import { MalformedMessageError } from '../../protocol/malformed-message-error.ts'
+import { MalformedMessageError } from '../../kafka/protocol/malformed-message-error.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { BrokerUnreachableError } from '../../base/errors.ts'
 import { ControllerChannel } from './controller-channel.ts'
-import { ObservedMetadata } from './metadata.ts'
+import { ObservedMetadata } from './observed-metadata.ts'
 import type { BrokerSetup } from './options.ts'
 import { reportIfSlow } from './report-if-slow.ts'
 

@@ -1,5 +1,5 @@
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { type Api, APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { type Api, APIS } from '../../kafka/protocol/api-keys.ts'
 import type { BrokerServices } from '../services.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'

@@ -1,7 +1,7 @@
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { coordinatorHandler } from '../handlers/find-coordinator.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
-import { type ClusterImage, coordinatorOf } from './metadata.ts'
+import { type ClusterImage, coordinatorOf } from './observed-metadata.ts'
 import type { AutoTopicCreationManager } from './auto-topic-creation-manager.ts'
 import { endpointOf } from './nodes.ts'
 

@@ -1,15 +1,15 @@
-import { refusal } from '../../client/refusal.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
 import {
   type PartitionCopyOptions,
   type LeaderRange,
   PartitionCopy,
-} from '../../client/replica-fetcher/partition-copy.ts'
-import { divergingEpochOf } from '../../client/replica-fetcher/replica-fetch.ts'
+} from '../../kafka/client/replica-fetcher/partition-copy.ts'
+import { divergingEpochOf } from '../../kafka/client/replica-fetcher/replica-fetch.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { CorruptBatchError, KafkatsError } from '../../base/errors.ts'
 import { isMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
+import type { PartitionData } from '../../kafka/protocol/messages/fetch-response.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
 export interface FollowerReplicaOptions extends PartitionCopyOptions {

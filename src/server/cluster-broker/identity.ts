@@ -4,15 +4,21 @@
  */
 import { join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
-import { UNKNOWN_DIRECTORIES } from '../../internal-topics/metadata/directory-ids.ts'
-import { METADATA_TOPIC, METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
+import { UNKNOWN_DIRECTORIES } from '../../kafka/internal-topics/metadata/directory-ids.ts'
+import {
+  METADATA_TOPIC,
+  METADATA_DIR_NAME,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  QUORUM_STATE_NAME,
+  readQuorumState,
+} from '../../kafka/internal-topics/metadata/quorum-state.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type {
   DescribeQuorumResponse,
   PartitionData,
-} from '../../protocol/messages/describe-quorum-response.ts'
+} from '../../kafka/protocol/messages/describe-quorum-response.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem as disk,
@@ -23,7 +29,7 @@ import {
 } from '../../storage/index.ts'
 import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
-import type { ClusterImage } from './metadata.ts'
+import type { ClusterImage } from './observed-metadata.ts'
 
 /**
  * The cluster and node that a log directory belongs to, and its own id, as in `meta.properties`.

@@ -1,4 +1,4 @@
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import type { PartitionState } from '../../kafka/internal-topics/metadata/partition-state.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { FollowerPosition, Followers } from '../replicas/followers.ts'
 import type { Log } from '../../storage/index.ts'

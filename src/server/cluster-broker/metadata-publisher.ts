@@ -1,8 +1,8 @@
-import { refusal } from '../../client/refusal.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { refuseNewAcls } from './authorization.ts'
 import type { BrokerLifecycleManager } from './broker-lifecycle-manager.ts'
-import type { ClusterImage, ObservedMetadata } from './metadata.ts'
+import type { ClusterImage, ObservedMetadata } from './observed-metadata.ts'
 import type { BrokerSetup } from './options.ts'
 import type { Replication } from './replication.ts'
 

@@ -1,11 +1,11 @@
-import { isDirectoryOnline } from '../../internal-topics/metadata/directory-ids.ts'
-import type { PartitionImage } from '../../internal-topics/metadata/image.ts'
+import { isDirectoryOnline } from '../../kafka/internal-topics/metadata/directory-ids.ts'
+import type { PartitionImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import type { MetadataResponsePartition } from '../../protocol/messages/metadata-response.ts'
-import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
+import type { MetadataResponsePartition } from '../../kafka/protocol/messages/metadata-response.ts'
+import type { RegisterBrokerRecord } from '../../kafka/protocol/messages/register-broker-record.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { BrokerNode, Electable, Nodes } from '../nodes.ts'
-import { type ClusterImage, partitionStatesOf } from './metadata.ts'
+import { type ClusterImage, partitionStatesOf } from './observed-metadata.ts'
 
 /** Where clients and brokers reach a broker; undefined if it has no listener of that name. */
 export function endpointOf(

@@ -1,7 +1,7 @@
 /** The options of a broker that joins a KRaft cluster, and their validation. */
-import { type InterNodeCredentials, secureContextOf } from '../../client/credentials.ts'
-import type { Address } from '../../client/node-connection.ts'
-import type { OpenConnection } from '../../client/open-connection.ts'
+import { type InterNodeCredentials, secureContextOf } from '../../kafka/client/credentials.ts'
+import type { Address } from '../../kafka/client/node-connection.ts'
+import type { OpenConnection } from '../../kafka/client/open-connection.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

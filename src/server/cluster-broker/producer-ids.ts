@@ -1,6 +1,6 @@
 import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../base/errors.ts'
-import { refusal } from '../../client/refusal.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { PRODUCER_IDS } from './exchanges.ts'
 

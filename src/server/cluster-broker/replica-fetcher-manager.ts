@@ -1,8 +1,11 @@
-import type { Pause } from '../../client/node-connection.ts'
-import type { Brokers } from '../../client/cluster.ts'
-import { type FetchTiming, ReplicaFetcher } from '../../client/replica-fetcher/replica-fetcher.ts'
-import type { PartitionCopy } from '../../client/replica-fetcher/partition-copy.ts'
-import type { ReplicaIdentity } from '../../client/replica-fetcher/replica-fetch.ts'
+import type { Pause } from '../../kafka/client/node-connection.ts'
+import type { Brokers } from '../../kafka/client/cluster.ts'
+import {
+  type FetchTiming,
+  ReplicaFetcher,
+} from '../../kafka/client/replica-fetcher/replica-fetcher.ts'
+import type { PartitionCopy } from '../../kafka/client/replica-fetcher/partition-copy.ts'
+import type { ReplicaIdentity } from '../../kafka/client/replica-fetcher/replica-fetch.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { LANES } from '../scheduling/lanes.ts'

@@ -4,9 +4,9 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import type { PartitionCopy } from '../../client/replica-fetcher/partition-copy.ts'
-import { partitionChangeText } from '../../internal-topics/metadata/partition-change-text.ts'
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import type { PartitionCopy } from '../../kafka/client/replica-fetcher/partition-copy.ts'
+import { partitionChangeText } from '../../kafka/internal-topics/metadata/partition-change-text.ts'
+import type { PartitionState } from '../../kafka/internal-topics/metadata/partition-state.ts'
 import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../base/errors.ts'
 import { clearInterval, performance, setInterval } from '../../base/platform/timers.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -14,7 +14,7 @@ import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import { repeatInBackground, runInBackground } from '../scheduling/background.ts'
-import type { StrayDir } from '../topics/folders.ts'
+import type { StrayDir } from '../topics/partition-dirs.ts'
 import { usableTopicProperties } from '../topics/usable-configs.ts'
 import {
   type LogDirectories,
@@ -28,8 +28,8 @@ import { FollowerReplica } from './follower-replica.ts'
 import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import type { AlterPartitionManager } from './alter-partition-manager.ts'
 import { type IsrChange, LeaderPartition } from './leader-partition.ts'
-import type { ClusterImage } from './metadata.ts'
-import { isTiered } from '../../internal-topics/placement/tiering.ts'
+import type { ClusterImage } from './observed-metadata.ts'
+import { isTiered } from '../../kafka/internal-topics/placement/tiering.ts'
 
 /** The number of unchanged partitions or topics that are checked between two yields. */
 const CHECKS_PER_STEP = 200

@@ -1,4 +1,4 @@
-import type { InterNodeCredentials } from '../../client/credentials.ts'
+import type { InterNodeCredentials } from '../../kafka/client/credentials.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { type SecurityProtocol, securityProtocolOf } from '../security/protocol.ts'

@@ -27,9 +27,9 @@ import {
   refuseMissingDisk,
   cleanShutdownEpoch,
 } from './identity.ts'
-import { formatNewDirectories, openLogs, refuseDamaged } from './logs.ts'
+import { formatNewDirectories, openLogs, refuseDamaged } from './open-logs.ts'
 import { publishMetadata } from './metadata-publisher.ts'
-import type { ClusterImage } from './metadata.ts'
+import type { ClusterImage } from './observed-metadata.ts'
 import { ClusterNodes } from './nodes.ts'
 import { type BrokerSetup, type ClusterBrokerOptions, setupOf } from './options.ts'
 import { replicationMetrics } from './replication-metrics.ts'

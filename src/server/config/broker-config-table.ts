@@ -11,9 +11,13 @@ import {
   DESCRIBED_SETTINGS,
   type SettingRow,
 } from './broker-settings.ts'
-import { atLeast, parseConfigValue, type ConfigKey } from '../../internal-topics/configs/type.ts'
-import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
-import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-settings.ts'
+import {
+  atLeast,
+  parseConfigValue,
+  type ConfigKey,
+} from '../../kafka/internal-topics/configs/config-def.ts'
+import { TOPIC_CONFIGS } from '../../kafka/internal-topics/configs/topic-config-table.ts'
+import { KAFKA_BASE_SETTINGS } from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
 
 /** A setting of the broker. */
 export interface BrokerConfigKey extends ConfigKey {

@@ -1,5 +1,8 @@
 import { InvalidConfigError } from '../../base/errors.ts'
-import { TOPIC_SYNONYMS, topicDefaultsIn } from '../../internal-topics/placement/topic-configs.ts'
+import {
+  TOPIC_SYNONYMS,
+  topicDefaultsIn,
+} from '../../kafka/internal-topics/placement/topic-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import {
   BROKER_SETTINGS,

@@ -1,11 +1,11 @@
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
-import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-settings.ts'
+import { KAFKA_BASE_SETTINGS } from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
 import {
   atLeast,
   between,
   type ConfigCheck,
   type ConfigType,
-} from '../../internal-topics/configs/type.ts'
+} from '../../kafka/internal-topics/configs/config-def.ts'
 
 /** One setting of the broker. Its type and default are those of Kafka's table unless the row gives them. */
 export interface SettingRow {

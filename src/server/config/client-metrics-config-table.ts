@@ -1,6 +1,6 @@
-import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
+import type { ConfigValues } from '../../kafka/internal-topics/metadata/image.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
-import { parseConfigValue, type ConfigKey } from '../../internal-topics/configs/type.ts'
+import { parseConfigValue, type ConfigKey } from '../../kafka/internal-topics/configs/config-def.ts'
 
 /** The settings of a subscription to client metrics. Kafka: server/metrics/ClientMetricsConfigs.java */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>([

@@ -2,16 +2,16 @@
  * Defines and validates the configs of the GROUP resource, which clients describe and alter through
  * the admin APIs.
  */
-import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
+import type { ConfigValues } from '../../kafka/internal-topics/metadata/image.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
-import { settingsAt } from '../../internal-topics/configs/levels.ts'
+import { settingsAt } from '../../kafka/internal-topics/configs/settings-by-level.ts'
 import {
   atLeast,
   oneOf,
   parseConfigValue,
   type ConfigKey,
   type ConfigValue,
-} from '../../internal-topics/configs/type.ts'
+} from '../../kafka/internal-topics/configs/config-def.ts'
 
 /**
  * Validates `share.auto.offset.reset`, and returns Kafka's message if it is invalid. A duration has

@@ -5,8 +5,11 @@
  */
 import { InvalidConfigError } from '../../base/errors.ts'
 import { editDistance } from '../../base/text/edit-distance.ts'
-import { baseName, brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-settings.ts'
-import { NEWEST_LEVEL } from '../../internal-topics/metadata/releases.ts'
+import {
+  baseName,
+  brokerSettingsAt,
+} from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
+import { NEWEST_LEVEL } from '../../kafka/internal-topics/metadata/releases.ts'
 import { isSupportedSetting } from './broker-config.ts'
 import { BROKER_SETTINGS } from './broker-settings.ts'
 import { PropertyReader } from './property-reader.ts'

@@ -1,11 +1,11 @@
 import type { ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { BrokerHeartbeatRequest } from '../../protocol/messages/broker-heartbeat-request.ts'
-import type { BrokerRegistrationRequest } from '../../protocol/messages/broker-registration-request.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
-import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
+import type { BrokerHeartbeatRequest } from '../../kafka/protocol/messages/broker-heartbeat-request.ts'
+import type { BrokerRegistrationRequest } from '../../kafka/protocol/messages/broker-registration-request.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
+import type { RegisterBrokerRecord } from '../../kafka/protocol/messages/register-broker-record.ts'
 import { registrationChange } from '../metadata/change-records.ts'
-import type { ControllerLog } from './metadata-log.ts'
+import type { ControllerLog } from './controller-log.ts'
 import type { ReplicationControl } from './replication-control.ts'
 
 /** Kafka's size of a block of producer ids. */

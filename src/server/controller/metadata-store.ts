@@ -3,12 +3,12 @@ import type {
   MetadataChange,
   MetadataImage,
   MetadataStore,
-} from '../../internal-topics/metadata/image.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
 import { recordsOfChange } from '../metadata/change-records.ts'
 import type { ClusterControl } from './cluster-control.ts'
-import type { ControllerLog } from './metadata-log.ts'
+import type { ControllerLog } from './controller-log.ts'
 import type { ReplicationControl } from './replication-control.ts'
 import type { TopicControl } from './topic-control.ts'
 

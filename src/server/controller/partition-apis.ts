@@ -1,14 +1,14 @@
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   ALTER_PARTITION_REASSIGNMENTS_REQUEST,
   type ReassignablePartition,
-} from '../../protocol/messages/alter-partition-reassignments-request.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/alter-partition-reassignments-response.ts'
-import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-request.ts'
-import { ELECT_LEADERS_RESPONSE } from '../../protocol/messages/elect-leaders-response.ts'
-import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/list-partition-reassignments-request.ts'
-import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
+} from '../../kafka/protocol/messages/alter-partition-reassignments-request.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../kafka/protocol/messages/alter-partition-reassignments-response.ts'
+import { ELECT_LEADERS_REQUEST } from '../../kafka/protocol/messages/elect-leaders-request.ts'
+import { ELECT_LEADERS_RESPONSE } from '../../kafka/protocol/messages/elect-leaders-response.ts'
+import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../kafka/protocol/messages/list-partition-reassignments-request.ts'
+import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../kafka/protocol/messages/list-partition-reassignments-response.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import {
   apiError,

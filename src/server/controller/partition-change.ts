@@ -3,8 +3,8 @@
  * stands for eligible leader replicas (KIP-966): replicas outside the ISR that still have every
  * acknowledged record.
  */
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
-import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
+import type { PartitionState } from '../../kafka/internal-topics/metadata/partition-state.ts'
+import type { PartitionChangeRecord } from '../../kafka/protocol/messages/partition-change-record.ts'
 
 export const NO_LEADER = -1
 export const NO_LEADER_CHANGE = -2

@@ -2,17 +2,20 @@ import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   isDirectoryOnline,
   UNASSIGNED_DIRECTORY,
-} from '../../internal-topics/metadata/directory-ids.ts'
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
-import { ELR_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataState, TopicState } from '../../internal-topics/metadata/state.ts'
-import type { PartitionData as IsrRequest } from '../../protocol/messages/alter-partition-request.ts'
-import type { PartitionData as IsrResponse } from '../../protocol/messages/alter-partition-response.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+} from '../../kafka/internal-topics/metadata/directory-ids.ts'
+import type { PartitionState } from '../../kafka/internal-topics/metadata/partition-state.ts'
+import { ELR_FEATURE } from '../../kafka/internal-topics/metadata/releases.ts'
+import type {
+  MetadataState,
+  TopicState,
+} from '../../kafka/internal-topics/metadata/metadata-state.ts'
+import type { PartitionData as IsrRequest } from '../../kafka/protocol/messages/alter-partition-request.ts'
+import type { PartitionData as IsrResponse } from '../../kafka/protocol/messages/alter-partition-response.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { apiError, type ApiError, DEFAULT_MESSAGES, NO_ERROR } from '../replicas/api-error.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
-import type { ControllerLog } from './metadata-log.ts'
+import type { ControllerLog } from './controller-log.ts'
 import {
   buildPartitionChange,
   type Election,

@@ -1,15 +1,19 @@
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { KafkatsError } from '../../base/errors.ts'
-import type { ConfigValues, NewTopic, TopicImage } from '../../internal-topics/metadata/image.ts'
-import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import type {
+  ConfigValues,
+  NewTopic,
+  TopicImage,
+} from '../../kafka/internal-topics/metadata/image.ts'
+import { RESOURCE_TYPES } from '../../kafka/internal-topics/metadata/metadata-state.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
 import { configRecords } from '../metadata/change-records.ts'
 import type { TopicAdministration } from '../services.ts'
 import { MetricNames } from '../topics/metric-names.ts'
 import { unequalAssignment } from '../topics/replica-assignment.ts'
 import { type AddPartitionsOptions, newTopic } from '../topics/topic-manager.ts'
-import type { ControllerLog } from './metadata-log.ts'
+import type { ControllerLog } from './controller-log.ts'
 import { RECOVERED, withoutBrokers } from './partition-change.ts'
 import { placeReplicas } from './placement.ts'
 import type { ReplicationControl } from './replication-control.ts'

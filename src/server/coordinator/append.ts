@@ -3,7 +3,7 @@
  * translation of append errors for clients, and the division of many records into batches.
  */
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
-import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
+import type { CoordinatorRecord } from '../../kafka/protocol/coordinator-record.ts'
 import type { PartitionAppendResult } from '../replicas/replica-appender.ts'
 
 /**

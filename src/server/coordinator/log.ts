@@ -1,5 +1,5 @@
 import type { ErrorName } from '../../base/error-codes.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { Isolation } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'

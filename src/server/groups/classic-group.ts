@@ -5,10 +5,10 @@ import type { ErrorName } from '../../base/error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
-import { ClassicGroupMember, sizeOfProtocols, type MemberProtocol } from './member.ts'
+import { ClassicGroupMember, sizeOfProtocols, type MemberProtocol } from './classic-member.ts'
 import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
-import { coordinatorHash } from '../../internal-topics/coordinator-partition.ts'
+import { coordinatorHash } from '../../kafka/internal-topics/coordinator-partition.ts'
 
 /**
  * The state of a classic group. A group that has been removed is described as Dead.
@@ -84,7 +84,7 @@ const SMALL_SUBSCRIPTION_BYTES = 4096
 
 /**
  * A group of the classic protocol, with its members, generation and state. This class holds the
- * state, and server/groups/membership.ts decides on the transitions.
+ * state, and server/groups/classic-membership.ts decides on the transitions.
  *
  * Invariants: the leader is a member, every id in `staticMembers` belongs to a member, and a
  * protocol is common to all members exactly if its count of supporters equals the number of

@@ -3,12 +3,12 @@
  * `Steps` (base/concurrency/steps.ts) is a generator that pauses between steps, so that a large
  * group does not block the event loop.
  */
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { machineFailureOf } from '../../base/machine-failure.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'
 import type { TopicPartition } from '../../storage/index.ts'
 import {
@@ -29,7 +29,7 @@ import { PatternResolver } from './consumer/pattern-resolver.ts'
 import { GroupRefusal, catchGroupRefusal } from './consumer/refusal.ts'
 import { TopicPatterns } from './consumer/topic-patterns.ts'
 import { allowsConsumerProtocol, consumerGroupSettings } from './consumer/settings.ts'
-import { DeletedTopicOffsets } from './deleted-topics.ts'
+import { DeletedTopicOffsets } from './deleted-topic-offsets.ts'
 import {
   describeClassic,
   describeConsumer,
@@ -44,17 +44,17 @@ import {
   SYSTEM_CLOCK,
   type Clock,
 } from '../scheduling/clock.ts'
-import { type LeavingMember, leaveChunkSize } from './leaving.ts'
+import { type LeavingMember, leaveChunkSize } from './leave-chunks.ts'
 import { loadIfSmall } from '../coordinator/loader.ts'
 import { GroupLog } from './log.ts'
-import { ClassicMembership, type JoinRequest, type SyncRequest } from './membership.ts'
+import { ClassicMembership, type JoinRequest, type SyncRequest } from './classic-membership.ts'
 import {
   OffsetManager,
   type CommitRequest,
   type FetchedOffset,
   type OffsetQuery,
   type TransactionalCommitRequest,
-} from './offsets.ts'
+} from './offset-manager.ts'
 import { GroupTable, type Group } from './table.ts'
 import { GroupJoins } from './joins.ts'
 import { expireOffsets } from './offset-deletion.ts'

@@ -1,9 +1,9 @@
-import type { Assignment } from '../../assignors/assignment.ts'
-import { NOTHING_ASSIGNED } from '../../assignors/assignment.ts'
+import type { Assignment } from '../../kafka/assignors/assignment.ts'
+import { NOTHING_ASSIGNED } from '../../kafka/assignors/assignment.ts'
 import type { ClassicGroup, GroupState } from './classic-group.ts'
 import type { ConsumerGroup, ConsumerGroupState } from './consumer/group.ts'
 import type { ConsumerMember } from './consumer/member.ts'
-import { preferredAssignor } from './consumer/target.ts'
+import { preferredAssignor } from './consumer/target-assignment.ts'
 
 /** A classic group as DescribeGroups returns it. */
 export interface DescribedGroup {

@@ -3,11 +3,11 @@
  * `offsets.retention.minutes`. The functions are generators that yield between steps, so other
  * requests may change a group at each `yield`.
  */
-import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
+import type { OffsetKey } from '../../kafka/internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
 import type { Group, GroupTable } from './table.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
-import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
+import { offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
 
 /** The number of offsets that are examined or deleted in one step. */
 export const OFFSETS_AT_ONCE = 1000

@@ -2,19 +2,19 @@
  * Converts classic groups and committed offsets from and to their records in `__consumer_offsets`.
  */
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
-import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
-import { writeGroupRecord } from '../../protocol/coordinator-record.ts'
-import type { GroupRecord } from '../../protocol/messages/group-records.ts'
-import type { GroupMetadataValue } from '../../protocol/messages/group-metadata-value.ts'
-import type { LegacyOffsetCommitValue } from '../../protocol/messages/legacy-offset-commit-value.ts'
-import type { OffsetCommitValue } from '../../protocol/messages/offset-commit-value.ts'
-import { ZERO_UUID } from '../../protocol/reader.ts'
+import type { CoordinatorRecord } from '../../kafka/protocol/coordinator-record.ts'
+import { writeGroupRecord } from '../../kafka/protocol/coordinator-record.ts'
+import type { GroupRecord } from '../../kafka/protocol/messages/group-records.ts'
+import type { GroupMetadataValue } from '../../kafka/protocol/messages/group-metadata-value.ts'
+import type { LegacyOffsetCommitValue } from '../../kafka/protocol/messages/legacy-offset-commit-value.ts'
+import type { OffsetCommitValue } from '../../kafka/protocol/messages/offset-commit-value.ts'
+import { ZERO_UUID } from '../../kafka/protocol/reader.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import { ClassicGroupMember } from './member.ts'
-import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
-import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
+import { ClassicGroupMember } from './classic-member.ts'
+import type { CommittedOffset } from '../../kafka/internal-topics/groups/offset-store.ts'
+import { GROUP_VERSION } from '../../kafka/internal-topics/groups/renewal.ts'
 
 /**
  * Converts the value of an offset record. The fields that the legacy record (type 0) lacks get

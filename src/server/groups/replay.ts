@@ -2,13 +2,16 @@
  * Applies the records of `__consumer_offsets` to the groups and offsets in memory. The coordinator
  * does so when it loads a partition, and after it has written the records of a consumer group.
  */
-import type { OffsetStore, OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
-import type { GroupRecord } from '../../protocol/messages/group-records.ts'
+import type {
+  OffsetStore,
+  OffsetTransaction,
+} from '../../kafka/internal-topics/groups/offset-store.ts'
+import type { GroupRecord } from '../../kafka/protocol/messages/group-records.ts'
 import type { Clock } from '../scheduling/clock.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import type { GroupEvent } from './log.ts'
-import type { UnsupportedGroups } from './other-groups.ts'
+import type { UnsupportedGroups } from './unsupported-groups.ts'
 import { committedOffset, loadGroup } from './records.ts'
 
 /**

@@ -3,8 +3,8 @@
  * the classic protocol. The bytes come from clients, so the work is bounded and the lengths are
  * checked.
  */
-import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../protocol/messages/consumer-protocol-subscription.ts'
-import { ProtocolReader } from '../../protocol/reader.ts'
+import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../kafka/protocol/messages/consumer-protocol-subscription.ts'
+import { ProtocolReader } from '../../kafka/protocol/reader.ts'
 import { isLongName } from '../long-names.ts'
 
 /** The maximum number of topic names that are read from subscriptions at once. */

@@ -1,6 +1,9 @@
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
-import { writeGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
-import type { GroupRecord } from '../../protocol/messages/group-records.ts'
+import {
+  writeGroupRecord,
+  type CoordinatorRecord,
+} from '../../kafka/protocol/coordinator-record.ts'
+import type { GroupRecord } from '../../kafka/protocol/messages/group-records.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../scheduling/clock.ts'
@@ -9,16 +12,19 @@ import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
 import { memberAssignmentsOf, groupRecord, groupTombstone } from './records.ts'
-import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
-import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
+import {
+  OffsetStore,
+  type OffsetTransaction,
+} from '../../kafka/internal-topics/groups/offset-store.ts'
+import { GROUP_VERSION } from '../../kafka/internal-topics/groups/renewal.ts'
 import { isTransientFailure } from '../../base/machine-failure.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { CoordinatorLoader } from '../coordinator/loader.ts'
 import { weightOf } from '../coordinator/log-reader.ts'
 import { type GroupLimits, GroupUsage } from './usage.ts'
-import { UnsupportedGroups } from './other-groups.ts'
+import { UnsupportedGroups } from './unsupported-groups.ts'
 import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
-import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
+import { offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup

@@ -2,25 +2,25 @@
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
 import { parseAddressRange } from '../../base/text/address-range.ts'
-import { metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
-import { APIS } from '../../protocol/api-keys.ts'
-import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
-import { CREATE_ACLS_RESPONSE } from '../../protocol/messages/create-acls-response.ts'
-import { DELETE_ACLS_REQUEST } from '../../protocol/messages/delete-acls-request.ts'
-import { DELETE_ACLS_RESPONSE } from '../../protocol/messages/delete-acls-response.ts'
+import { metadataLevel, RECORD_LEVELS } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataChange, MetadataStore } from '../../kafka/internal-topics/metadata/image.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
+import { CREATE_ACLS_REQUEST } from '../../kafka/protocol/messages/create-acls-request.ts'
+import { CREATE_ACLS_RESPONSE } from '../../kafka/protocol/messages/create-acls-response.ts'
+import { DELETE_ACLS_REQUEST } from '../../kafka/protocol/messages/delete-acls-request.ts'
+import { DELETE_ACLS_RESPONSE } from '../../kafka/protocol/messages/delete-acls-response.ts'
 import {
   DESCRIBE_ACLS_REQUEST,
   type DescribeAclsRequest,
-} from '../../protocol/messages/describe-acls-request.ts'
+} from '../../kafka/protocol/messages/describe-acls-request.ts'
 import {
   type AclDescription,
   DESCRIBE_ACLS_RESPONSE,
   type DescribeAclsResource,
   type DescribeAclsResponse,
-} from '../../protocol/messages/describe-acls-response.ts'
+} from '../../kafka/protocol/messages/describe-acls-response.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
+import type { AccessControlEntryRecord } from '../../kafka/protocol/messages/access-control-entry-record.ts'
 import {
   apiError,
   type ApiError,
@@ -35,7 +35,7 @@ import {
   PATTERNS,
   RESOURCES,
   WILDCARD,
-} from '../../internal-topics/metadata/access-control-list.ts'
+} from '../../kafka/internal-topics/metadata/access-control-list.ts'
 import { eachInSteps, mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import { type Authorizer, CLUSTER_NAME } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'

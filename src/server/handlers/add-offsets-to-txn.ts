@@ -1,11 +1,11 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../protocol/messages/add-offsets-to-txn-request.ts'
+import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../kafka/protocol/messages/add-offsets-to-txn-request.ts'
 import {
   ADD_OFFSETS_TO_TXN_RESPONSE,
   type AddOffsetsToTxnResponse,
-} from '../../protocol/messages/add-offsets-to-txn-response.ts'
+} from '../../kafka/protocol/messages/add-offsets-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'

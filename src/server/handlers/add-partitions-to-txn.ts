@@ -1,15 +1,15 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   ADD_PARTITIONS_TO_TXN_REQUEST,
   type AddPartitionsToTxnTopic,
   type AddPartitionsToTxnTransaction,
-} from '../../protocol/messages/add-partitions-to-txn-request.ts'
+} from '../../kafka/protocol/messages/add-partitions-to-txn-request.ts'
 import {
   ADD_PARTITIONS_TO_TXN_RESPONSE,
   type AddPartitionsToTxnResponse,
   type AddPartitionsToTxnTopicResult,
-} from '../../protocol/messages/add-partitions-to-txn-response.ts'
+} from '../../kafka/protocol/messages/add-partitions-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { filterInSteps, mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'

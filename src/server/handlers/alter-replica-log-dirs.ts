@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../protocol/messages/alter-replica-log-dirs-request.ts'
+import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../kafka/protocol/messages/alter-replica-log-dirs-request.ts'
 import {
   ALTER_REPLICA_LOG_DIRS_RESPONSE,
   type AlterReplicaLogDirPartitionResult,
-} from '../../protocol/messages/alter-replica-log-dirs-response.ts'
+} from '../../kafka/protocol/messages/alter-replica-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'

@@ -17,7 +17,7 @@ import type {
   Alteration,
   ResourceConfigChanges,
 } from '../topics/config-manager.ts'
-import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /**

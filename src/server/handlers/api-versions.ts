@@ -1,17 +1,17 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   API_VERSIONS_REQUEST,
   type ApiVersionsRequest,
-} from '../../protocol/messages/api-versions-request.ts'
+} from '../../kafka/protocol/messages/api-versions-request.ts'
 import {
   API_VERSIONS_RESPONSE,
   type ApiVersionsResponse,
-} from '../../protocol/messages/api-versions-response.ts'
+} from '../../kafka/protocol/messages/api-versions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
-import type { MetadataImage, MetadataStore } from '../../internal-topics/metadata/image.ts'
-import { SUPPORTED_FEATURES } from '../../internal-topics/metadata/releases.ts'
+import type { MetadataImage, MetadataStore } from '../../kafka/internal-topics/metadata/image.ts'
+import { SUPPORTED_FEATURES } from '../../kafka/internal-topics/metadata/releases.ts'
 
 const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 /** First version of the request that names the client's software, and of the response that lists features. */

@@ -1,21 +1,21 @@
 /** The handlers of AlterClientQuotas and DescribeClientQuotas. */
 import { hashMapOrder } from '../../base/collections/java-order.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   type AlterClientQuotasRequest,
   ALTER_CLIENT_QUOTAS_REQUEST,
   type EntityData,
-} from '../../protocol/messages/alter-client-quotas-request.ts'
+} from '../../kafka/protocol/messages/alter-client-quotas-request.ts'
 import {
   type AlterClientQuotasResponse,
   ALTER_CLIENT_QUOTAS_RESPONSE,
-} from '../../protocol/messages/alter-client-quotas-response.ts'
+} from '../../kafka/protocol/messages/alter-client-quotas-response.ts'
 import {
   DESCRIBE_CLIENT_QUOTAS_REQUEST,
   type ComponentData,
-} from '../../protocol/messages/describe-client-quotas-request.ts'
-import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../protocol/messages/describe-client-quotas-response.ts'
+} from '../../kafka/protocol/messages/describe-client-quotas-request.ts'
+import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../kafka/protocol/messages/describe-client-quotas-response.ts'
 import {
   quotaInKafkaOrder,
   quotasInKafkaOrder,
@@ -34,7 +34,7 @@ import {
   type MetadataChange,
   type MetadataStore,
   type QuotaEntity,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'

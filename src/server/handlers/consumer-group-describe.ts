@@ -1,12 +1,12 @@
-import type { Assignment } from '../../assignors/assignment.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import type { Assignment } from '../../kafka/assignors/assignment.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../protocol/messages/consumer-group-describe-request.ts'
+import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../kafka/protocol/messages/consumer-group-describe-request.ts'
 import {
   CONSUMER_GROUP_DESCRIBE_RESPONSE,
   type Assignment as DescribedAssignment,
   type DescribedGroup,
-} from '../../protocol/messages/consumer-group-describe-response.ts'
+} from '../../kafka/protocol/messages/consumer-group-describe-response.ts'
 import { eachInSteps, filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'

@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../protocol/messages/consumer-group-heartbeat-request.ts'
+import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT_RESPONSE,
   type ConsumerGroupHeartbeatResponse,
-} from '../../protocol/messages/consumer-group-heartbeat-response.ts'
+} from '../../kafka/protocol/messages/consumer-group-heartbeat-response.ts'
 import { clientHost } from '../groups/client-host.ts'
 import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'

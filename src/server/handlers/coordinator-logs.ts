@@ -2,8 +2,8 @@
  * Delays the requests that make a coordinator append, until the append will not block the event
  * loop on the disk.
  */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { type Api, APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { type Api, APIS } from '../../kafka/protocol/api-keys.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 

@@ -1,12 +1,12 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   CREATE_PARTITIONS_REQUEST,
   type CreatePartitionsTopic,
-} from '../../protocol/messages/create-partitions-request.ts'
+} from '../../kafka/protocol/messages/create-partitions-request.ts'
 import {
   CREATE_PARTITIONS_RESPONSE,
   type CreatePartitionsTopicResult,
-} from '../../protocol/messages/create-partitions-response.ts'
+} from '../../kafka/protocol/messages/create-partitions-response.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   apiError,

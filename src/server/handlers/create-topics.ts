@@ -1,16 +1,16 @@
-import type { NewTopic } from '../../internal-topics/metadata/image.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import type { NewTopic } from '../../kafka/internal-topics/metadata/image.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   CREATE_TOPICS_REQUEST,
   type CreatableTopic,
   type CreateTopicsRequest,
-} from '../../protocol/messages/create-topics-request.ts'
+} from '../../kafka/protocol/messages/create-topics-request.ts'
 import {
   CREATE_TOPICS_RESPONSE,
   type CreatableTopicResult,
   type CreateTopicsResponse,
-} from '../../protocol/messages/create-topics-response.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+} from '../../kafka/protocol/messages/create-topics-response.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {

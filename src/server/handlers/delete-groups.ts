@@ -1,11 +1,11 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { DELETE_GROUPS_REQUEST } from '../../protocol/messages/delete-groups-request.ts'
+import { DELETE_GROUPS_REQUEST } from '../../kafka/protocol/messages/delete-groups-request.ts'
 import {
   type DeletableGroupResult,
   DELETE_GROUPS_RESPONSE,
   type DeleteGroupsResponse,
-} from '../../protocol/messages/delete-groups-response.ts'
+} from '../../kafka/protocol/messages/delete-groups-response.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'

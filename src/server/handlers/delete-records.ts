@@ -1,14 +1,14 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   DELETE_RECORDS_REQUEST,
   type DeleteRecordsPartition,
-} from '../../protocol/messages/delete-records-request.ts'
+} from '../../kafka/protocol/messages/delete-records-request.ts'
 import {
   DELETE_RECORDS_RESPONSE,
   type DeleteRecordsPartitionResult as PartitionResult,
   type DeleteRecordsResponse,
-} from '../../protocol/messages/delete-records-response.ts'
+} from '../../kafka/protocol/messages/delete-records-response.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'

@@ -1,14 +1,14 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   DELETE_TOPICS_REQUEST,
   type DeleteTopicsRequest,
-} from '../../protocol/messages/delete-topics-request.ts'
+} from '../../kafka/protocol/messages/delete-topics-request.ts'
 import {
   DELETE_TOPICS_RESPONSE,
   type DeletableTopicResult,
   type DeleteTopicsResponse,
-} from '../../protocol/messages/delete-topics-response.ts'
-import { ZERO_UUID } from '../../protocol/reader.ts'
+} from '../../kafka/protocol/messages/delete-topics-response.ts'
+import { ZERO_UUID } from '../../kafka/protocol/reader.ts'
 import {
   apiError,
   type ApiError,
@@ -20,7 +20,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
-import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** First version that may name topics by their ids. */

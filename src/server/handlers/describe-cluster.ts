@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { DESCRIBE_CLUSTER_REQUEST } from '../../protocol/messages/describe-cluster-request.ts'
+import { DESCRIBE_CLUSTER_REQUEST } from '../../kafka/protocol/messages/describe-cluster-request.ts'
 import {
   DESCRIBE_CLUSTER_RESPONSE,
   type DescribeClusterResponse,
-} from '../../protocol/messages/describe-cluster-response.ts'
+} from '../../kafka/protocol/messages/describe-cluster-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import { clusterOperations } from '../security/authorizer.ts'

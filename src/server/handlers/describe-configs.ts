@@ -1,13 +1,13 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   DESCRIBE_CONFIGS_REQUEST,
   type DescribeConfigsResource,
-} from '../../protocol/messages/describe-configs-request.ts'
+} from '../../kafka/protocol/messages/describe-configs-request.ts'
 import {
   DESCRIBE_CONFIGS_RESPONSE,
   type DescribeConfigsResourceResult,
   type DescribeConfigsResult,
-} from '../../protocol/messages/describe-configs-response.ts'
+} from '../../kafka/protocol/messages/describe-configs-response.ts'
 import {
   apiError,
   DEFAULT_MESSAGES,
@@ -23,7 +23,7 @@ import {
   CONFIG_SOURCES,
   type ConfigDescription,
 } from '../topics/config-description.ts'
-import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'

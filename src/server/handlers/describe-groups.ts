@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { DESCRIBE_GROUPS_REQUEST } from '../../protocol/messages/describe-groups-request.ts'
+import { DESCRIBE_GROUPS_REQUEST } from '../../kafka/protocol/messages/describe-groups-request.ts'
 import {
   DESCRIBE_GROUPS_RESPONSE,
   type DescribedGroup,
-} from '../../protocol/messages/describe-groups-response.ts'
+} from '../../kafka/protocol/messages/describe-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations } from '../security/authorizer.ts'

@@ -1,17 +1,17 @@
 import { statfsSync } from 'node:fs'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   type DescribeLogDirsRequest,
   DESCRIBE_LOG_DIRS_REQUEST,
-} from '../../protocol/messages/describe-log-dirs-request.ts'
+} from '../../kafka/protocol/messages/describe-log-dirs-request.ts'
 import {
   type DescribeLogDirsResponse,
   DESCRIBE_LOG_DIRS_RESPONSE,
   type DescribeLogDirsPartition,
   type DescribeLogDirsResult,
   type DescribeLogDirsTopic,
-} from '../../protocol/messages/describe-log-dirs-response.ts'
+} from '../../kafka/protocol/messages/describe-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { type ManagedLog, MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'

@@ -1,14 +1,14 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   DESCRIBE_PRODUCERS_REQUEST,
   type TopicRequest,
-} from '../../protocol/messages/describe-producers-request.ts'
+} from '../../kafka/protocol/messages/describe-producers-request.ts'
 import {
   DESCRIBE_PRODUCERS_RESPONSE,
   type DescribeProducersResponse,
   type PartitionResponse,
   type TopicResponse,
-} from '../../protocol/messages/describe-producers-response.ts'
+} from '../../kafka/protocol/messages/describe-producers-response.ts'
 import type { Log } from '../../storage/index.ts'
 import { mapInSteps, retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'

@@ -1,13 +1,13 @@
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { DESCRIBE_QUORUM_REQUEST } from '../../protocol/messages/describe-quorum-request.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { DESCRIBE_QUORUM_REQUEST } from '../../kafka/protocol/messages/describe-quorum-request.ts'
 import {
   DESCRIBE_QUORUM_RESPONSE,
   type PartitionData,
-} from '../../protocol/messages/describe-quorum-response.ts'
-import { ZERO_UUID } from '../../protocol/reader.ts'
+} from '../../kafka/protocol/messages/describe-quorum-response.ts'
+import { ZERO_UUID } from '../../kafka/protocol/reader.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { DEFAULT_MESSAGES } from '../replicas/api-error.ts'
 import type { AdminServices } from '../services.ts'

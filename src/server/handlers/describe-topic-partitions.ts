@@ -1,14 +1,14 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   DESCRIBE_TOPIC_PARTITIONS_REQUEST,
   type DescribeTopicPartitionsRequest,
-} from '../../protocol/messages/describe-topic-partitions-request.ts'
+} from '../../kafka/protocol/messages/describe-topic-partitions-request.ts'
 import {
   DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
   type DescribeTopicPartitionsResponse,
   type DescribeTopicPartitionsResponseTopic,
-} from '../../protocol/messages/describe-topic-partitions-response.ts'
+} from '../../kafka/protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import {
   filterInSteps,
@@ -20,7 +20,7 @@ import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { ELEMENT_BYTES } from '../scheduling/request-cost.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
-import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import type { RequestContext } from '../network/request-context.ts'
 

@@ -1,11 +1,11 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../protocol/messages/describe-transactions-request.ts'
+import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../kafka/protocol/messages/describe-transactions-request.ts'
 import {
   DESCRIBE_TRANSACTIONS_RESPONSE,
   type DescribeTransactionsResponse,
   type TransactionState,
-} from '../../protocol/messages/describe-transactions-response.ts'
+} from '../../kafka/protocol/messages/describe-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'

@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-request.ts'
+import { ELECT_LEADERS_REQUEST } from '../../kafka/protocol/messages/elect-leaders-request.ts'
 import {
   ELECT_LEADERS_RESPONSE,
   type ElectLeadersResponse,
-} from '../../protocol/messages/elect-leaders-response.ts'
+} from '../../kafka/protocol/messages/elect-leaders-response.ts'
 import {
   apiError,
   type ApiError,

@@ -4,17 +4,17 @@
  */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
+import { FRAME_SIZE_BYTES } from '../../kafka/protocol/frame.ts'
 import {
   FETCH_RESPONSE,
   type FetchableTopicResponse,
   type FetchResponse,
   type PartitionData,
-} from '../../protocol/messages/fetch-response.ts'
-import { NO_BYTES } from '../../protocol/reader.ts'
-import { ProtocolWriter } from '../../protocol/writer.ts'
+} from '../../kafka/protocol/messages/fetch-response.ts'
+import { NO_BYTES } from '../../kafka/protocol/reader.ts'
+import { ProtocolWriter } from '../../kafka/protocol/writer.ts'
 import type { OpenFile } from '../../storage/index.ts'
-import { SegmentRecords } from '../network/file-records.ts'
+import { SegmentRecords } from '../network/segment-records.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'
 import { type Fetch, recordsBytes } from '../replicas/fetch-reader.ts'

@@ -1,14 +1,14 @@
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   FIND_COORDINATOR_REQUEST,
   type FindCoordinatorRequest,
-} from '../../protocol/messages/find-coordinator-request.ts'
+} from '../../kafka/protocol/messages/find-coordinator-request.ts'
 import {
   FIND_COORDINATOR_RESPONSE,
   type FindCoordinatorResponse,
-} from '../../protocol/messages/find-coordinator-response.ts'
+} from '../../kafka/protocol/messages/find-coordinator-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'

@@ -1,18 +1,18 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   INCREMENTAL_ALTER_CONFIGS_REQUEST,
   type AlterableConfig,
-} from '../../protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
+} from '../../kafka/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../kafka/protocol/messages/incremental-alter-configs-response.ts'
 import { alterResources } from './alter-resources.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
-import type { ConfigKey } from '../../internal-topics/configs/type.ts'
+import type { ConfigKey } from '../../kafka/internal-topics/configs/config-def.ts'
 import type { AdminServices } from '../services.ts'
 import { hasLongSettings } from './describe-configs.ts'
 import type { AlterableResource, ResourceConfigChanges } from '../topics/config-manager.ts'
-import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../../kafka/internal-topics/configs/topic-config-table.ts'
 
 /**
  * The codes of the operations on a config.

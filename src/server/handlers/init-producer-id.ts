@@ -1,14 +1,14 @@
 import { KafkatsError } from '../../base/errors.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   INIT_PRODUCER_ID_REQUEST,
   type InitProducerIdRequest,
-} from '../../protocol/messages/init-producer-id-request.ts'
+} from '../../kafka/protocol/messages/init-producer-id-request.ts'
 import {
   INIT_PRODUCER_ID_RESPONSE,
   type InitProducerIdResponse,
-} from '../../protocol/messages/init-producer-id-response.ts'
+} from '../../kafka/protocol/messages/init-producer-id-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Rights } from '../security/authorizer.ts'

@@ -1,11 +1,11 @@
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { JOIN_GROUP_REQUEST } from '../../protocol/messages/join-group-request.ts'
+import { JOIN_GROUP_REQUEST } from '../../kafka/protocol/messages/join-group-request.ts'
 import {
   JOIN_GROUP_RESPONSE,
   type JoinGroupResponse,
-} from '../../protocol/messages/join-group-response.ts'
+} from '../../kafka/protocol/messages/join-group-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
@@ -14,7 +14,7 @@ import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
 import { MAX_METADATA_BYTES } from '../groups/joins.ts'
-import { sizeOfProtocols } from '../groups/member.ts'
+import { sizeOfProtocols } from '../groups/classic-member.ts'
 import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 
 const REBALANCE_TIMEOUT_VERSION = 1

@@ -1,13 +1,13 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   LEAVE_GROUP_REQUEST,
   type LeaveGroupRequest,
-} from '../../protocol/messages/leave-group-request.ts'
+} from '../../kafka/protocol/messages/leave-group-request.ts'
 import {
   LEAVE_GROUP_RESPONSE,
   type LeaveGroupResponse,
-} from '../../protocol/messages/leave-group-response.ts'
+} from '../../kafka/protocol/messages/leave-group-response.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'

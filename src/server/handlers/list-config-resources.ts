@@ -1,19 +1,19 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   LIST_CONFIG_RESOURCES_REQUEST,
   type ListConfigResourcesRequest,
-} from '../../protocol/messages/list-config-resources-request.ts'
+} from '../../kafka/protocol/messages/list-config-resources-request.ts'
 import {
   LIST_CONFIG_RESOURCES_RESPONSE,
   type ConfigResource,
   type ListConfigResourcesResponse,
-} from '../../protocol/messages/list-config-resources-response.ts'
+} from '../../kafka/protocol/messages/list-config-resources-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
-import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 
 /** Before this version a request asks only for client metrics subscriptions. */
 const TYPES_VERSION = 1

@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { LIST_GROUPS_REQUEST } from '../../protocol/messages/list-groups-request.ts'
+import { LIST_GROUPS_REQUEST } from '../../kafka/protocol/messages/list-groups-request.ts'
 import {
   LIST_GROUPS_RESPONSE,
   type ListedGroup as ListedGroupOfVersion,
-} from '../../protocol/messages/list-groups-response.ts'
+} from '../../kafka/protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { filterInSteps, mapInSteps } from '../../base/concurrency/steps.ts'
 import type { GroupOverview } from '../groups/description.ts'

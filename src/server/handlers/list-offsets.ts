@@ -1,5 +1,5 @@
 import { performance } from '../../base/platform/timers.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { CompressionFailedError } from '../../base/errors.ts'
 import { isMachineFailure } from '../../base/machine-failure.ts'
@@ -7,13 +7,13 @@ import {
   LIST_OFFSETS_REQUEST,
   type ListOffsetsPartition,
   type ListOffsetsRequest,
-} from '../../protocol/messages/list-offsets-request.ts'
+} from '../../kafka/protocol/messages/list-offsets-request.ts'
 import {
   LIST_OFFSETS_RESPONSE,
   type ListOffsetsPartitionResponse,
   type ListOffsetsResponse,
   type ListOffsetsTopicResponse,
-} from '../../protocol/messages/list-offsets-response.ts'
+} from '../../kafka/protocol/messages/list-offsets-response.ts'
 import {
   LATEST_TIMESTAMP,
   MAX_TIMESTAMP,
@@ -26,7 +26,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
-import type { LostOffsetGuard } from '../replicas/lost-offsets.ts'
+import type { LostOffsetGuard } from '../replicas/lost-offset-guard.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'

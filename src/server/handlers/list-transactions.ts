@@ -1,13 +1,13 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   type ListTransactionsRequest,
   LIST_TRANSACTIONS_REQUEST,
-} from '../../protocol/messages/list-transactions-request.ts'
+} from '../../kafka/protocol/messages/list-transactions-request.ts'
 import {
   type ListTransactionsResponse,
   LIST_TRANSACTIONS_RESPONSE,
-} from '../../protocol/messages/list-transactions-response.ts'
+} from '../../kafka/protocol/messages/list-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { STATE_NAMES } from '../transactions/transaction.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'

@@ -1,17 +1,17 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   METADATA_REQUEST,
   type MetadataRequest,
   type MetadataRequestTopic,
-} from '../../protocol/messages/metadata-request.ts'
+} from '../../kafka/protocol/messages/metadata-request.ts'
 import {
   METADATA_RESPONSE,
   type MetadataResponse,
   type MetadataResponsePartition,
   type MetadataResponseTopic,
-} from '../../protocol/messages/metadata-response.ts'
-import { ZERO_UUID } from '../../protocol/reader.ts'
+} from '../../kafka/protocol/messages/metadata-response.ts'
+import { ZERO_UUID } from '../../kafka/protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
@@ -21,8 +21,8 @@ import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
-import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import type { MetadataImage, TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
 /** The first version in which null asks for all topics. Before it, an empty list does. */

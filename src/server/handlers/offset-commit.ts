@@ -1,9 +1,9 @@
-import { APIS } from '../../protocol/api-keys.ts'
-import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-request.ts'
-import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
+import { OFFSET_COMMIT_REQUEST } from '../../kafka/protocol/messages/offset-commit-request.ts'
+import { OFFSET_COMMIT_RESPONSE } from '../../kafka/protocol/messages/offset-commit-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
-import { commitValidOffsets } from './committed-topics.ts'
+import { commitValidOffsets } from './commit-valid-offsets.ts'
 
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10

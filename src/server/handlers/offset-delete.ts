@@ -1,13 +1,13 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   OFFSET_DELETE_REQUEST,
   type OffsetDeleteRequest,
-} from '../../protocol/messages/offset-delete-request.ts'
+} from '../../kafka/protocol/messages/offset-delete-request.ts'
 import {
   OFFSET_DELETE_RESPONSE,
   type OffsetDeleteResponse,
-} from '../../protocol/messages/offset-delete-response.ts'
+} from '../../kafka/protocol/messages/offset-delete-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'

@@ -1,25 +1,25 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { MANY_OFFSETS } from '../../internal-topics/groups/offset-store.ts'
+import { MANY_OFFSETS } from '../../kafka/internal-topics/groups/offset-store.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   OFFSET_FETCH_REQUEST,
   type OffsetFetchRequest,
   type OffsetFetchRequestGroup,
-} from '../../protocol/messages/offset-fetch-request.ts'
+} from '../../kafka/protocol/messages/offset-fetch-request.ts'
 import {
   OFFSET_FETCH_RESPONSE,
   type OffsetFetchResponse,
   type OffsetFetchResponseGroup,
   type OffsetFetchResponsePartition,
   type OffsetFetchResponseTopic,
-} from '../../protocol/messages/offset-fetch-response.ts'
+} from '../../kafka/protocol/messages/offset-fetch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { ELEMENT_BYTES, MANY_ELEMENTS } from '../scheduling/request-cost.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
-import type { FetchedOffset } from '../groups/offsets.ts'
+import type { FetchedOffset } from '../groups/offset-manager.ts'
 import {
   eachInSteps,
   filterInSteps,

@@ -1,13 +1,13 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   OFFSET_FOR_LEADER_EPOCH_REQUEST,
   type OffsetForLeaderPartition,
-} from '../../protocol/messages/offset-for-leader-epoch-request.ts'
+} from '../../kafka/protocol/messages/offset-for-leader-epoch-request.ts'
 import {
   OFFSET_FOR_LEADER_EPOCH_RESPONSE,
   type EpochEndOffset,
-} from '../../protocol/messages/offset-for-leader-epoch-response.ts'
+} from '../../kafka/protocol/messages/offset-for-leader-epoch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-reader.ts'

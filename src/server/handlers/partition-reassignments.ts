@@ -1,11 +1,11 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   ALTER_PARTITION_REASSIGNMENTS_REQUEST,
   type ReassignablePartition,
-} from '../../protocol/messages/alter-partition-reassignments-request.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/alter-partition-reassignments-response.ts'
-import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/list-partition-reassignments-request.ts'
-import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
+} from '../../kafka/protocol/messages/alter-partition-reassignments-request.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../kafka/protocol/messages/alter-partition-reassignments-response.ts'
+import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../kafka/protocol/messages/list-partition-reassignments-request.ts'
+import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../kafka/protocol/messages/list-partition-reassignments-response.ts'
 import {
   apiError,
   type ApiError,

@@ -3,7 +3,7 @@ import type {
   PartitionProduceData,
   ProduceRequest,
   TopicProduceData,
-} from '../../protocol/messages/produce-request.ts'
+} from '../../kafka/protocol/messages/produce-request.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { ProducedBatch } from '../replicas/produce-records.ts'

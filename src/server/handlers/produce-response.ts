@@ -3,11 +3,11 @@
  * results (server/handlers/produce-part.ts).
  */
 import { ERROR_CODES, MAX_RECORD_ERRORS } from '../../base/error-codes.ts'
-import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
+import type { ProduceRequest } from '../../kafka/protocol/messages/produce-request.ts'
 import type {
   PartitionProduceResponse,
   ProduceResponse,
-} from '../../protocol/messages/produce-response.ts'
+} from '../../kafka/protocol/messages/produce-response.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE, type Reply } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'

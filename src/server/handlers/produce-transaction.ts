@@ -4,7 +4,7 @@
  */
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
-import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
+import type { ProduceRequest } from '../../kafka/protocol/messages/produce-request.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import { type PartitionAppendResult, rejected } from '../replicas/replica-appender.ts'

@@ -5,9 +5,15 @@
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
-import { APIS } from '../../protocol/api-keys.ts'
-import { PRODUCE_REQUEST, type ProduceRequest } from '../../protocol/messages/produce-request.ts'
-import { PRODUCE_RESPONSE, type ProduceResponse } from '../../protocol/messages/produce-response.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
+import {
+  PRODUCE_REQUEST,
+  type ProduceRequest,
+} from '../../kafka/protocol/messages/produce-request.ts'
+import {
+  PRODUCE_RESPONSE,
+  type ProduceResponse,
+} from '../../kafka/protocol/messages/produce-response.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import type { Reply } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'

@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { SASL_AUTHENTICATE_REQUEST } from '../../protocol/messages/sasl-authenticate-request.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../../kafka/protocol/messages/sasl-authenticate-request.ts'
 import {
   SASL_AUTHENTICATE_RESPONSE,
   type SaslAuthenticateResponse,
-} from '../../protocol/messages/sasl-authenticate-response.ts'
+} from '../../kafka/protocol/messages/sasl-authenticate-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'

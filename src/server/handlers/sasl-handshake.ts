@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { SASL_HANDSHAKE_REQUEST } from '../../protocol/messages/sasl-handshake-request.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../kafka/protocol/messages/sasl-handshake-request.ts'
 import {
   SASL_HANDSHAKE_RESPONSE,
   type SaslHandshakeResponse,
-} from '../../protocol/messages/sasl-handshake-response.ts'
+} from '../../kafka/protocol/messages/sasl-handshake-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'

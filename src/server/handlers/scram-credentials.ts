@@ -3,31 +3,34 @@ import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
   type ScramCredentialDeletion,
   type ScramCredentialUpsertion,
-} from '../../protocol/messages/alter-user-scram-credentials-request.ts'
+} from '../../kafka/protocol/messages/alter-user-scram-credentials-request.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
   type AlterUserScramCredentialsResponse,
   type AlterUserScramCredentialsResult,
-} from '../../protocol/messages/alter-user-scram-credentials-response.ts'
+} from '../../kafka/protocol/messages/alter-user-scram-credentials-response.ts'
 import {
   type DescribeUserScramCredentialsRequest,
   DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
-} from '../../protocol/messages/describe-user-scram-credentials-request.ts'
+} from '../../kafka/protocol/messages/describe-user-scram-credentials-request.ts'
 import {
   type DescribeUserScramCredentialsResponse,
   DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
-} from '../../protocol/messages/describe-user-scram-credentials-response.ts'
+} from '../../kafka/protocol/messages/describe-user-scram-credentials-response.ts'
 import type {
   MetadataChange,
   MetadataImage,
   MetadataStore,
-} from '../../internal-topics/metadata/image.ts'
-import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
+import {
+  METADATA_VERSION_FEATURE,
+  RECORD_LEVELS,
+} from '../../kafka/internal-topics/metadata/releases.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {

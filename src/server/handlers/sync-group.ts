@@ -1,10 +1,10 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
-import { SYNC_GROUP_REQUEST } from '../../protocol/messages/sync-group-request.ts'
+import { SYNC_GROUP_REQUEST } from '../../kafka/protocol/messages/sync-group-request.ts'
 import {
   SYNC_GROUP_RESPONSE,
   type SyncGroupResponse,
-} from '../../protocol/messages/sync-group-response.ts'
+} from '../../kafka/protocol/messages/sync-group-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { NO_ASSIGNMENT, type SyncAnswer } from '../groups/answers.ts'

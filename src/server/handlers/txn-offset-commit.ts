@@ -1,12 +1,12 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import {
   TXN_OFFSET_COMMIT_REQUEST,
   type TxnOffsetCommitRequest,
-} from '../../protocol/messages/txn-offset-commit-request.ts'
-import { TXN_OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/txn-offset-commit-response.ts'
-import type { RequestedOffset } from '../groups/offsets.ts'
+} from '../../kafka/protocol/messages/txn-offset-commit-request.ts'
+import { TXN_OFFSET_COMMIT_RESPONSE } from '../../kafka/protocol/messages/txn-offset-commit-response.ts'
+import type { RequestedOffset } from '../groups/offset-manager.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../coordinator/append.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -14,7 +14,7 @@ import type { VerificationGuard } from '../../storage/index.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import type { TransactionalProducer, VerificationResult } from '../transactions/verification.ts'
-import { commitValidOffsets } from './committed-topics.ts'
+import { commitValidOffsets } from './commit-valid-offsets.ts'
 
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 6

@@ -1,9 +1,9 @@
-import { APIS } from '../../protocol/api-keys.ts'
-import { UNREGISTER_BROKER_REQUEST } from '../../protocol/messages/unregister-broker-request.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
+import { UNREGISTER_BROKER_REQUEST } from '../../kafka/protocol/messages/unregister-broker-request.ts'
 import {
   UNREGISTER_BROKER_RESPONSE,
   type UnregisterBrokerResponse,
-} from '../../protocol/messages/unregister-broker-response.ts'
+} from '../../kafka/protocol/messages/unregister-broker-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
   apiError,

@@ -1,12 +1,12 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import {
   UPDATE_FEATURES_REQUEST,
   type UpdateFeaturesRequest,
-} from '../../protocol/messages/update-features-request.ts'
+} from '../../kafka/protocol/messages/update-features-request.ts'
 import {
   UPDATE_FEATURES_RESPONSE,
   type UpdateFeaturesResponse,
-} from '../../protocol/messages/update-features-response.ts'
+} from '../../kafka/protocol/messages/update-features-response.ts'
 import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
@@ -16,7 +16,7 @@ import {
   CLUSTER_REFUSED,
   isApiFailure,
 } from '../replicas/api-error.ts'
-import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
+import type { MetadataChange } from '../../kafka/internal-topics/metadata/image.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AdminServices } from '../services.ts'
 

@@ -1,15 +1,15 @@
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   type WritableTxnMarker,
   WRITE_TXN_MARKERS_REQUEST,
-} from '../../protocol/messages/write-txn-markers-request.ts'
+} from '../../kafka/protocol/messages/write-txn-markers-request.ts'
 import {
   type WritableTxnMarkerPartitionResult,
   type WritableTxnMarkerTopicResult,
   WRITE_TXN_MARKERS_RESPONSE,
   type WriteTxnMarkersResponse,
-} from '../../protocol/messages/write-txn-markers-response.ts'
+} from '../../kafka/protocol/messages/write-txn-markers-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'

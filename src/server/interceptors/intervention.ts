@@ -6,7 +6,7 @@
 import { inspect } from 'node:util'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { ApiName } from '../../protocol/api-keys.ts'
+import type { ApiName } from '../../kafka/protocol/api-keys.ts'
 import { checkedOptions, type OptionType } from '../../base/text/options.ts'
 import { type InjectedError, injectedErrorOf } from './error-names.ts'
 import { type FailableApi, isFailable, type RequestOf } from './error-responses/index.ts'

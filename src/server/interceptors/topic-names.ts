@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 
 /**
  * The type of a request body after {@link addTopicNames}. A struct that has a `topicId` but no

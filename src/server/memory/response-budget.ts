@@ -2,7 +2,7 @@
  * Limits the memory of unsent responses. It does so by pausing lanes, which are the queues in which
  * requests wait for the event loop (server/scheduling/lanes.ts).
  */
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from '../scheduling/lanes.ts'
 

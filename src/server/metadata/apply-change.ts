@@ -12,7 +12,7 @@ import {
   type QuotaEntity,
   quotaKey,
   type TopicImage,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** The field of an image that holds the configs of each resource type. */

@@ -2,19 +2,19 @@
  * Translates a `MetadataChange` into the KRaft records that a single node appends to its metadata
  * log.
  */
-import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import type { BrokerRegistrationChangeRecord } from '../../kafka/protocol/messages/broker-registration-change-record.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type {
   ConfigValues,
   MetadataChange,
   MetadataImage,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import {
   encodeMetadataRecord,
   hasDirectories,
-} from '../../internal-topics/metadata/record-version.ts'
-import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+} from '../../kafka/internal-topics/metadata/record-version.ts'
+import { RESOURCE_TYPES } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 
 /** The single node that the records are about, which holds every replica. */
 export interface OwnNode {

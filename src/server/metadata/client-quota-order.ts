@@ -3,7 +3,7 @@ import {
   javaStringHash,
   sizedHashMapOrder,
 } from '../../base/collections/java-order.ts'
-import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
+import type { ClientQuota, QuotaEntity } from '../../kafka/internal-topics/metadata/image.ts'
 import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /**

@@ -3,7 +3,7 @@
  * DescribeClientQuotas.
  */
 import { isIP } from 'node:net'
-import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
+import type { ClientQuota, QuotaEntity } from '../../kafka/internal-topics/metadata/image.ts'
 
 /** Types of quota entities. Kafka: common/quota/ClientQuotaEntity.java */
 const ENTITY = { user: 'user', clientId: 'client-id', ip: 'ip' } as const

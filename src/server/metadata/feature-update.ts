@@ -2,7 +2,7 @@
  * Validates the updates of an UpdateFeatures request by Kafka's rules, and turns them into metadata
  * changes.
  */
-import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   changesRecords,
   ELR_FEATURE,
@@ -10,7 +10,7 @@ import {
   METADATA_VERSION_FEATURE,
   RECORD_LEVELS,
   SUPPORTED_FEATURES,
-} from '../../internal-topics/metadata/releases.ts'
+} from '../../kafka/internal-topics/metadata/releases.ts'
 
 /** Kafka: clients/admin/FeatureUpdate.UpgradeType */
 export const UPGRADE_TYPES = { upgrade: 1, safeDowngrade: 2, unsafeDowngrade: 3 } as const

@@ -2,9 +2,9 @@ import { strict as assert } from 'node:assert'
 import { dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
-import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
-import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
+import type { MetadataRecord } from '../../kafka/protocol/messages/metadata-records.ts'
+import type { BrokerRegistrationChangeRecord } from '../../kafka/protocol/messages/broker-registration-change-record.ts'
+import type { RegisterBrokerRecord } from '../../kafka/protocol/messages/register-broker-record.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
@@ -20,7 +20,7 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { applyChange, MapCopies, emptyImage } from './apply-change.ts'
-import { writeBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
+import { writeBootstrap } from '../../kafka/internal-topics/metadata/bootstrap.ts'
 import {
   configRecords,
   encodeOwnRecords,
@@ -29,32 +29,45 @@ import {
   topicRecords,
   type OwnNode,
 } from './change-records.ts'
-import type { DerivedTopics } from './folder-image.ts'
-import { leaderChangeBatch, metadataBatch } from '../../internal-topics/metadata/kraft-control.ts'
-import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { DerivedTopics } from './derived-topics.ts'
+import {
+  leaderChangeBatch,
+  metadataBatch,
+} from '../../kafka/internal-topics/metadata/kraft-control.ts'
+import type { MetadataChange, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   imageOfLog,
   readMetadataLog,
   readMetadataLogInSteps,
   replayAppended,
   type MetadataLog,
-} from '../../internal-topics/metadata/log.ts'
-import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  MetadataState,
+  RESOURCE_TYPES,
+} from '../../kafka/internal-topics/metadata/metadata-state.ts'
 import { elections, lateResignations, shutdownResignations } from './leadership.ts'
-import { nextEpoch, openMetadataLog } from './open-log.ts'
-import { BOOTSTRAP_TRANSACTION, METADATA_RECORDS_PER_STEP, buildMetadataWrite } from './write.ts'
+import { nextEpoch, openMetadataLog } from './open-metadata-log.ts'
+import {
+  BOOTSTRAP_TRANSACTION,
+  METADATA_RECORDS_PER_STEP,
+  buildMetadataWrite,
+} from './write-batches.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
-import { planMetadata, type MetadataPlanOptions } from './plan.ts'
-import { QUORUM_STATE_NAME, writeQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
+import { planMetadata, type MetadataPlanOptions } from './metadata-plan.ts'
+import {
+  QUORUM_STATE_NAME,
+  writeQuorumState,
+} from '../../kafka/internal-topics/metadata/quorum-state.ts'
 import {
   KRAFT_VERSION_FEATURE,
   METADATA_VERSION_FEATURE,
   SUPPORTED_FEATURES,
-} from '../../internal-topics/metadata/releases.ts'
+} from '../../kafka/internal-topics/metadata/releases.ts'
 import {
   encodeMetadataRecord,
   hasDirectories,
-} from '../../internal-topics/metadata/record-version.ts'
+} from '../../kafka/internal-topics/metadata/record-version.ts'
 
 export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   /** Returns the time in milliseconds since 1970. */

@@ -5,18 +5,18 @@
  * Kafka: controller/ReplicationControlManager.java, PartitionChangeBuilder.java
  */
 import { UUID_BYTES, ZERO_UUID } from '../../base/bytes/uuid.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   mergePartition,
   type PartitionState,
-} from '../../internal-topics/metadata/partition-state.ts'
+} from '../../kafka/internal-topics/metadata/partition-state.ts'
 import {
   encodeMetadataRecord,
   hasDirectories,
-} from '../../internal-topics/metadata/record-version.ts'
-import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import type { MetadataState } from '../../internal-topics/metadata/state.ts'
-import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
+} from '../../kafka/internal-topics/metadata/record-version.ts'
+import { ELR_FEATURE, metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataState } from '../../kafka/internal-topics/metadata/metadata-state.ts'
+import type { PartitionChangeRecord } from '../../kafka/protocol/messages/partition-change-record.ts'
 import { type OwnNode, PARTITION_ID_POSITION } from './change-records.ts'
 
 const NO_LEADER = -1

@@ -4,7 +4,7 @@ import {
   type MetadataChange,
   type MetadataImage,
   quotaKey,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import { PolicyViolationError } from '../../base/errors.ts'
 import { isSupportedSetting } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'

@@ -3,7 +3,7 @@ import type {
   MetadataChange,
   MetadataImage,
   MetadataStore,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
 /**

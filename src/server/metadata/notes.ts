@@ -15,7 +15,7 @@ import {
 import type {
   FoundMetadata,
   ReadableMetadata,
-} from '../../internal-topics/metadata/read-metadata-image.ts'
+} from '../../kafka/internal-topics/metadata/read-metadata-image.ts'
 
 /** Returns notes on the damaged metadata that a read-only broker has to do without. */
 export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readonly string[] {

@@ -3,7 +3,7 @@
  * single node.
  */
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   type ConfigProperties,
   lastBatchEpoch,
@@ -11,8 +11,8 @@ import {
   type LogManager,
   partitionDirName,
 } from '../../storage/index.ts'
-import { inferPartitionCount } from './coordinator-topics.ts'
-import { producerIdAbove } from './folder-image.ts'
+import { inferPartitionCount } from './infer-partition-count.ts'
+import { producerIdAbove } from './derived-topics.ts'
 
 export interface ArrivingTopic {
   readonly topic: string

@@ -3,7 +3,7 @@ import type {
   MetadataChange,
   MetadataImage,
   MetadataStore,
-} from '../../internal-topics/metadata/image.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { type DisplacedSegments, isOutOfSpace, type Log } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { snapshotsIn } from '../../kafka/internal-topics/metadata/snapshot-files.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { diskFileSystem, type Log } from '../../storage/index.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'

@@ -1,23 +1,23 @@
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
-import { snapshotBatches } from '../../internal-topics/metadata/kraft-control.ts'
+import { snapshotBatches } from '../../kafka/internal-topics/metadata/kraft-control.ts'
 import {
   METADATA_DIR_NAME,
   type MetadataLog,
   readMetadataLog,
-} from '../../internal-topics/metadata/log.ts'
-import { encodeMetadataRecord } from '../../internal-topics/metadata/record-version.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
-import { snapshotRecords } from '../../internal-topics/metadata/snapshot-records.ts'
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { encodeMetadataRecord } from '../../kafka/internal-topics/metadata/record-version.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import { snapshotsIn } from '../../kafka/internal-topics/metadata/snapshot-files.ts'
+import { snapshotRecords } from '../../kafka/internal-topics/metadata/snapshot-records.ts'
 import {
   type FileSystem,
   KRAFT_SNAPSHOT_SUFFIX,
   kraftSnapshotFileName,
   PART_SUFFIX,
 } from '../../storage/index.ts'
-import { groupIntoBatches } from './write.ts'
+import { groupIntoBatches } from './write-batches.ts'
 
 /**
  * The number of snapshots that are kept. If the newest is damaged, the previous one and the log

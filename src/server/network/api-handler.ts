@@ -4,16 +4,16 @@
  * broker's scheduler (server/scheduling/lanes.ts).
  */
 import type { Steps } from '../../base/concurrency/steps.ts'
-import type { Api } from '../../protocol/api-keys.ts'
-import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.ts'
-import type { Message } from '../../protocol/message.ts'
-import type { ProtocolReader } from '../../protocol/reader.ts'
-import type { Records } from '../../protocol/writer.ts'
+import type { Api } from '../../kafka/protocol/api-keys.ts'
+import { type ResponseFrame, writeResponseInSteps } from '../../kafka/protocol/frame.ts'
+import type { Message } from '../../kafka/protocol/message.ts'
+import type { ProtocolReader } from '../../kafka/protocol/reader.ts'
+import type { Records } from '../../kafka/protocol/writer.ts'
 import type { OpenFile } from '../../storage/index.ts'
 import { RequestAdmission } from '../scheduling/request-admission.ts'
 import type { RequestCost } from '../scheduling/request-cost.ts'
 import type { RequestOutcome } from './connection.ts'
-import { SegmentRecords } from './file-records.ts'
+import { SegmentRecords } from './segment-records.ts'
 import {
   CLOSE_CONNECTION,
   type HandlerFunction,
@@ -22,7 +22,7 @@ import {
   type RequestHook,
 } from './reply.ts'
 import type { RequestContext } from './request-context.ts'
-import { pinResponseFiles } from './response.ts'
+import { pinResponseFiles } from './response-transfer.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /**

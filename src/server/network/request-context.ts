@@ -1,4 +1,4 @@
-import type { Api } from '../../protocol/api-keys.ts'
+import type { Api } from '../../kafka/protocol/api-keys.ts'
 import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { Connection } from './connection.ts'

@@ -14,7 +14,7 @@ import {
   transferParts,
   transferTail,
   writeBytes,
-} from './response.ts'
+} from './response-transfer.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /**

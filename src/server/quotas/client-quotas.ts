@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { ClientQuota, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { ClientQuota, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { type Clock, STEADY_CLOCK } from '../scheduling/clock.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { RequestContext } from '../network/request-context.ts'

@@ -2,7 +2,7 @@
  * Finds the quota that applies to a client, by Kafka's order of precedence among users, client ids
  * and their defaults.
  */
-import { type ClientQuota, quotaKey } from '../../internal-topics/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../kafka/internal-topics/metadata/image.ts'
 
 /** The identity by which a client's quota is chosen. */
 export interface QuotaClient {

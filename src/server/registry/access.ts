@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http'
-import { SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
-import type { BrokerCalls, RegistrySetup } from './calls.ts'
+import type { BrokerCalls, RegistrySetup } from './thread-calls.ts'
 import { RegistryError } from './errors.ts'
 
 /** Applies the broker's users and ACLs to the HTTP requests of the schema registry. */

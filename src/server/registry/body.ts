@@ -1,8 +1,8 @@
 /** Checks and reads the JSON bodies of the schema registry's HTTP requests. */
 import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import type { Setting } from '../../internal-topics/schemas/records.ts'
-import { isRecord } from '../../schema-types/is-record.ts'
+import type { Setting } from '../../kafka/internal-topics/schemas/records.ts'
+import { isRecord } from '../../kafka/schema-types/is-record.ts'
 import { RegistryError } from './errors.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024

@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
-import type { SchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
+import type { SchemaMetadata } from '../../kafka/internal-topics/schemas/metadata.ts'
 import {
   isReference,
   type Setting,
   type StoredSchema,
-} from '../../internal-topics/schemas/records.ts'
+} from '../../kafka/internal-topics/schemas/records.ts'
 import {
   contextOf,
   MAX_REFERENCES,
@@ -18,13 +18,13 @@ import {
   type RegisteredSchema,
   type SchemaReference,
   withReferences,
-} from '../../internal-topics/schemas/registered-schemas.ts'
-import { SchemaLimitError } from '../../schema-types/limits.ts'
-import { parseSchema } from '../../schema-types/parsed-schema.ts'
-import type { ParsedSchema } from '../../schema-types/schema-type.ts'
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
+import { SchemaLimitError } from '../../kafka/schema-types/limits.ts'
+import { parseSchema } from '../../kafka/schema-types/parse-schema.ts'
+import type { ParsedSchema } from '../../kafka/schema-types/parsed-schema-type.ts'
 import { RegistryError } from './errors.ts'
 import { LATEST_VERSION } from './lookups.ts'
-import { hasMetadata, metadataIn } from './metadata.ts'
+import { hasMetadata, metadataIn } from './schema-metadata.ts'
 import { refuseUnsupported, settingOf } from './settings.ts'
 import type { RegistryStore } from './store.ts'
 

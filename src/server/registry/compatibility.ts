@@ -3,9 +3,9 @@
  * level.
  */
 import { InvalidInputError } from '../../base/errors.ts'
-import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
-import { SchemaComparison } from '../../schema-types/comparison.ts'
-import type { ParsedSchema } from '../../schema-types/schema-type.ts'
+import type { StoredSchema } from '../../kafka/internal-topics/schemas/records.ts'
+import { SchemaComparison } from '../../kafka/schema-types/comparison.ts'
+import type { ParsedSchema } from '../../kafka/schema-types/parsed-schema-type.ts'
 import { type SchemaCandidate, parseRegistered, typeOf } from './candidate.ts'
 import { shortened } from './errors.ts'
 import { settingOf } from './settings.ts'

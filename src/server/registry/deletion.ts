@@ -3,8 +3,8 @@
  * changes to write to `_schemas`. As in Confluent's registry, a soft deletion hides a version and
  * keeps its id valid, and only a softly deleted version can be deleted permanently.
  */
-import type { SchemasChange, StoredSchema } from '../../internal-topics/schemas/records.ts'
-import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { SchemasChange, StoredSchema } from '../../kafka/internal-topics/schemas/records.ts'
+import { contextOf } from '../../kafka/internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
 import { LATEST_VERSION, referrersOf, versionOf, versionsOf } from './lookups.ts'
 import { writableMode } from './settings.ts'

@@ -5,13 +5,13 @@
  */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
-import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
+import type { StoredSchema } from '../../kafka/internal-topics/schemas/records.ts'
 import {
   contextName,
   contextOf,
   withoutContext,
-} from '../../internal-topics/schemas/registered-schemas.ts'
-import { chooseById } from '../../internal-topics/schemas/state.ts'
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
+import { chooseById } from '../../kafka/internal-topics/schemas/state.ts'
 import { RegistryError, shortened } from './errors.ts'
 import { hasContent } from './settings.ts'
 import type { RegistryStore } from './store.ts'

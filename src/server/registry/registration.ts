@@ -5,9 +5,16 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { normalizeSchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
-import { guidOf, type Setting, type StoredSchema } from '../../internal-topics/schemas/records.ts'
-import { contextOf, withoutContext } from '../../internal-topics/schemas/registered-schemas.ts'
+import { normalizeSchemaMetadata } from '../../kafka/internal-topics/schemas/metadata.ts'
+import {
+  guidOf,
+  type Setting,
+  type StoredSchema,
+} from '../../kafka/internal-topics/schemas/records.ts'
+import {
+  contextOf,
+  withoutContext,
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
 import {
   type SchemaCandidate,
   candidateOf,
@@ -19,7 +26,7 @@ import { checkCompatibility } from './compatibility.ts'
 import { tombstoneOf } from './deletion.ts'
 import { RegistryError, shortened } from './errors.ts'
 import { hasKnownGuid, inContextOf, referrersOf } from './lookups.ts'
-import { withVersionNumber } from './metadata.ts'
+import { withVersionNumber } from './schema-metadata.ts'
 import { writableMode } from './settings.ts'
 import type { WriteDecision, RegistryStore } from './store.ts'
 

@@ -1,5 +1,8 @@
-import type { Setting } from '../../internal-topics/schemas/records.ts'
-import { qualified, withoutContext } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Setting } from '../../kafka/internal-topics/schemas/records.ts'
+import {
+  qualified,
+  withoutContext,
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
 import { versionNumber } from './lookups.ts'
 

@@ -4,15 +4,15 @@
  * matches any segment, and a part in brackets is optional.
  */
 import { InvalidInputError } from '../../base/errors.ts'
-import { normalizeSchemaMetadata } from '../../internal-topics/schemas/metadata.ts'
-import { guidOf, type StoredSchema } from '../../internal-topics/schemas/records.ts'
+import { normalizeSchemaMetadata } from '../../kafka/internal-topics/schemas/metadata.ts'
+import { guidOf, type StoredSchema } from '../../kafka/internal-topics/schemas/records.ts'
 import {
   contextName,
   contextOf,
   withoutContext,
-} from '../../internal-topics/schemas/registered-schemas.ts'
-import { SchemaLimitError } from '../../schema-types/limits.ts'
-import { SCHEMA_TYPES } from '../../schema-types/parsed-schema.ts'
+} from '../../kafka/internal-topics/schemas/registered-schemas.ts'
+import { SchemaLimitError } from '../../kafka/schema-types/limits.ts'
+import { SCHEMA_TYPES } from '../../kafka/schema-types/parse-schema.ts'
 import {
   candidateOf,
   findRequested,

@@ -3,9 +3,9 @@
  * compatibility level) and modes (such as READONLY). The empty subject stands for the global
  * settings, and a context's prefix for those of that context.
  */
-import type { Setting, SettingType } from '../../internal-topics/schemas/records.ts'
-import { isRecord } from '../../schema-types/is-record.ts'
-import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Setting, SettingType } from '../../kafka/internal-topics/schemas/records.ts'
+import { isRecord } from '../../kafka/schema-types/is-record.ts'
+import { contextOf } from '../../kafka/internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
 import { COMPATIBILITY_LEVELS } from './options.ts'
 import type { WriteDecision, RegistryStore } from './store.ts'

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { formatHostPort } from '../../base/text/host-port.ts'
-import { SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import type { SchemasSnapshot } from '../../internal-topics/schemas/records.ts'
+import { SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import type { SchemasSnapshot } from '../../kafka/internal-topics/schemas/records.ts'
 import { descriptorShares } from '../../storage/index.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import { DEFAULT_HOST } from '../listen.ts'
@@ -11,7 +11,12 @@ import { TLS_DEFAULTS } from '../network/tls/handshakes.ts'
 import { authenticationOf } from '../security/authentication.ts'
 import { storedVerifiers } from '../security/stored-verifiers.ts'
 import type { TestTarget } from '../testing/test-target.ts'
-import { type BrokerCalls, connect, type RegistryCalls, type RegistrySetup } from './calls.ts'
+import {
+  type BrokerCalls,
+  connect,
+  type RegistryCalls,
+  type RegistrySetup,
+} from './thread-calls.ts'
 import { registryConnections } from './options.ts'
 import { RegistryTopic } from './topic.ts'
 

@@ -6,16 +6,16 @@ import { dirname } from 'node:path'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
 import { CorruptBatchError, InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
-import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import type { SchemasRecord } from '../../internal-topics/schemas/records.ts'
+import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import type { SchemasRecord } from '../../kafka/internal-topics/schemas/records.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { Log } from '../../storage/index.ts'
 import { LANES } from '../scheduling/lanes.ts'
-import { checkpointedEnds } from '../start/plan.ts'
+import { checkpointedEnds } from '../start/start-plan.ts'
 import { seed } from '../testing/seed.ts'
 import { findLeaderReplica, type TestTarget, waitFor } from '../testing/test-target.ts'
 import { newTopic } from '../topics/topic-manager.ts'
-import type { CommittedBatches, TopicPosition } from './calls.ts'
+import type { CommittedBatches, TopicPosition } from './thread-calls.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The size after which one read stops at the next batch boundary. */
@@ -24,7 +24,7 @@ const CHUNK_BYTES = 128 * 1024
 const WRITE_TIMEOUT_MS = 10_000
 
 /**
- * Accesses `_schemas` at the broker that leads it. `BrokerCalls` (server/registry/calls.ts)
+ * Accesses `_schemas` at the broker that leads it. `BrokerCalls` (server/registry/thread-calls.ts)
  * describes the methods.
  */
 export class RegistryTopic {

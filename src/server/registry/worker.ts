@@ -3,7 +3,7 @@
  */
 import { type MessagePort, workerData } from 'node:worker_threads'
 import { RegistryAccess } from './access.ts'
-import { type BrokerCalls, connect, type RegistrySetup } from './calls.ts'
+import { type BrokerCalls, connect, type RegistrySetup } from './thread-calls.ts'
 import { deleteAll } from './deletion.ts'
 import { RegistryEndpoint } from './endpoint.ts'
 import { RegistryStore } from './store.ts'

@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { Log } from '../../storage/index.ts'
 import type { Followers } from './followers.ts'
 

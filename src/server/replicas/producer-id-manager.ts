@@ -1,4 +1,4 @@
-import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
+import type { MetadataChange, MetadataStore } from '../../kafka/internal-topics/metadata/image.ts'
 import type { ManagedLog } from '../../storage/index.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'

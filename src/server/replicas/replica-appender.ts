@@ -6,7 +6,7 @@ import { AppendBudget } from '../memory/append-budget.ts'
 import { errorNameOf } from './api-error.ts'
 import { type BatchLimits, looksQuick, quickLimits, slowLimits } from './client-batches.ts'
 import type { Partition } from './partition.ts'
-import { ActiveSegmentChecks } from './placement-checks.ts'
+import { ActiveSegmentChecks } from './active-segment-checks.ts'
 
 /** The outcome of an append to one partition. */
 export interface PartitionAppendResult {

@@ -7,7 +7,7 @@ import {
   CorruptObjectError,
 } from '../../base/errors.ts'
 import { isMachineFailure } from '../../base/machine-failure.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { AppendInfo, BatchCodecs, BatchWorkers, BrokerLogs } from '../../storage/index.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { SlowReads } from '../scheduling/slow-reads.ts'
@@ -15,7 +15,7 @@ import { errorNameOf } from './api-error.ts'
 import { BackgroundScans } from './background-scans.ts'
 import type { Followers } from './followers.ts'
 import { cachedPartitionKey, partitionKey, type Partition } from './partition.ts'
-import type { LostOffsetGuard } from './lost-offsets.ts'
+import type { LostOffsetGuard } from './lost-offset-guard.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
 import {

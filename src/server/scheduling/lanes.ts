@@ -10,7 +10,7 @@
  * (base/concurrency/serial-queue.ts).
  */
 import { type Lane, SCHEDULER } from '../../base/concurrency/scheduler.ts'
-import type { Api } from '../../protocol/api-keys.ts'
+import type { Api } from '../../kafka/protocol/api-keys.ts'
 
 export const LANES = {
   // Sockets

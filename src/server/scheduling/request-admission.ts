@@ -9,9 +9,9 @@
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { isSteps, type Steps } from '../../base/concurrency/steps.ts'
-import type { Api } from '../../protocol/api-keys.ts'
-import type { Message } from '../../protocol/message.ts'
-import type { ProtocolReader } from '../../protocol/reader.ts'
+import type { Api } from '../../kafka/protocol/api-keys.ts'
+import type { Message } from '../../kafka/protocol/message.ts'
+import type { ProtocolReader } from '../../kafka/protocol/reader.ts'
 import { ElementBudget } from '../memory/element-budget.ts'
 import {
   CLOSE_CONNECTION,

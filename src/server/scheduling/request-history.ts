@@ -1,5 +1,5 @@
 import { performance } from '../../base/platform/timers.ts'
-import { APIS } from '../../protocol/api-keys.ts'
+import { APIS } from '../../kafka/protocol/api-keys.ts'
 import type { ConnectionStanding } from '../memory/request-memory-pool.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from './lanes.ts'

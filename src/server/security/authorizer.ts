@@ -1,5 +1,5 @@
 import { InvalidConfigError } from '../../base/errors.ts'
-import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
+import type { AccessControlEntryRecord } from '../../kafka/protocol/messages/access-control-entry-record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { clientHost } from '../groups/client-host.ts'
 import {
@@ -8,7 +8,7 @@ import {
   OPERATIONS,
   type Requester,
   type Resource,
-} from '../../internal-topics/metadata/access-control-list.ts'
+} from '../../kafka/internal-topics/metadata/access-control-list.ts'
 import { retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 
 /** The permissions of a request's client. */

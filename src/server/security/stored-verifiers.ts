@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { SCRAM_TYPES } from './scram.ts'
 import type { StoredVerifiers } from './users.ts'
 

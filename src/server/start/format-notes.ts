@@ -3,7 +3,7 @@
  * metadata log, and therefore formats it.
  */
 import { join } from 'node:path'
-import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   type BrokerLogs,
   type FileSystem,
@@ -11,7 +11,7 @@ import {
   META_PROPERTIES_NAME,
   partitionDirName,
 } from '../../storage/index.ts'
-import { lacksPartitionDir } from '../topics/folders.ts'
+import { lacksPartitionDir } from '../topics/partition-dirs.ts'
 
 /** Returns a note if the directory has logs and is about to be formatted, and otherwise none. */
 export function formatNotes(fs: FileSystem, dir: string, logs: BrokerLogs): readonly string[] {

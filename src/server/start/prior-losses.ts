@@ -3,9 +3,9 @@
  * it. A single node has no other replica from which to get them back.
  */
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import type { LogManager, PlannedLoss } from '../../storage/index.ts'
-import { LostOffsetGuard } from '../replicas/lost-offsets.ts'
+import { LostOffsetGuard } from '../replicas/lost-offset-guard.ts'
 
 export interface PriorLosses {
   /** The partitions that have lost offsets, as `topic-partition`. */
@@ -27,7 +27,7 @@ export interface PriorLosses {
 }
 
 /**
- * Asks sources/losses/root-losses.ts, which decides for every command which offsets are lost. That
+ * Asks sources/losses/log-dir-losses.ts, which decides for every command which offsets are lost. That
  * code is loaded only for a directory that is not empty, and the result is undefined otherwise.
  * With `acceptLoss`, the proof of each loss is removed immediately, so that no later command asks
  * about it.
@@ -39,7 +39,7 @@ export async function priorLosses(
 ): Promise<PriorLosses | undefined> {
   if (!ifIntact(() => node.fs.list(logDir))?.length) return undefined
   const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
-    await import('../../sources/losses/root-losses.ts')
+    await import('../../sources/losses/log-dir-losses.ts')
   const { notes, absences, requireJudged } = findUnserved(logDir, node, acceptLoss)
   if (acceptLoss) giveUpLost(logDir, absences)
   const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] => {
@@ -61,7 +61,7 @@ export async function lostOffsetsIn(
   node: NodeLayout,
   onRefused: (partition: string, error: Error) => void,
 ): Promise<LostOffsetGuard> {
-  const { lossesNeedingConsent } = await import('../../sources/losses/root-losses.ts')
+  const { lossesNeedingConsent } = await import('../../sources/losses/log-dir-losses.ts')
   return new LostOffsetGuard((dir) => lossesNeedingConsent(node, dir), onRefused)
 }
 

@@ -4,8 +4,8 @@
  */
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { adoptNodeCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import { type BrokerLogs, diskFileSystem, type Log, type LogManager } from '../../storage/index.ts'
 
 /**

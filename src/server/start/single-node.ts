@@ -1,6 +1,6 @@
 /**
  * Starts a broker that runs alone, as its own controller. The start checks the settings and the
- * access, and plans the recovery without changing anything (server/start/plan.ts). It then locks
+ * access, and plans the recovery without changing anything (server/start/start-plan.ts). It then locks
  * and opens the logs and the metadata log, creates the services, binds the listeners and starts the
  * background work. A read-only start skips the plan, and keeps its metadata in memory.
  */
@@ -8,8 +8,8 @@ import assert from 'node:assert/strict'
 import { statfsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
-import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
-import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
+import { AccessControlList } from '../../kafka/internal-topics/metadata/access-control-list.ts'
+import { readDamagedMetadata } from '../../kafka/internal-topics/metadata/damaged-log.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import {
@@ -30,29 +30,32 @@ import { configuredAuthorizer } from '../security/authorizer.ts'
 import { type BrokerServices, createServices } from '../services.ts'
 import { createInitialTopics } from '../initial-topics.ts'
 import { Interceptors } from '../interceptors/interceptors.ts'
-import { adoptPartitionDirs, imageOfPartitionDirs } from '../metadata/folder-image.ts'
-import { METADATA_DIR_NAME, readMetadataLog } from '../../internal-topics/metadata/log.ts'
+import { adoptPartitionDirs, imageOfPartitionDirs } from '../metadata/derived-topics.ts'
+import {
+  METADATA_DIR_NAME,
+  readMetadataLog,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-metadata-store.ts'
 import { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { MemoryMetadataStore } from '../metadata/memory-metadata-store.ts'
-import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
+import type { MetadataStore } from '../../kafka/internal-topics/metadata/image.ts'
 import { damagedMetadataNotes, metadataNotes, sideFileNotes } from '../metadata/notes.ts'
-import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
-import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
+import { readMetadata } from '../../kafka/internal-topics/metadata/read-metadata-image.ts'
+import { levelOfRelease } from '../../kafka/internal-topics/metadata/releases.ts'
 import { ensureAddressIsFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { addedPartitionNotes, formatNotes } from './format-notes.ts'
-import { lossText, shortenedText, strayText } from './keep.ts'
+import { lossText, shortenedText, strayText } from './loss-backups.ts'
 import {
   NO_OFFSET_EXPIRY_CONFIG,
   mirroredGroups,
   mirroredTopics,
   mirrorNote,
-} from './kept-mirror.ts'
-import { LogDirChangedError, openPlanned } from './open.ts'
-import { checkpointedEnds, planStart, shortenedLogs } from './plan.ts'
+} from './served-mirror.ts'
+import { LogDirChangedError, openPlanned } from './open-planned.ts'
+import { checkpointedEnds, planStart, shortenedLogs } from './start-plan.ts'
 import { lostOffsetsIn, priorLosses, settleLosses } from './prior-losses.ts'
 import { registerProgramLogs, registeredLogNotes } from './program-logs.ts'
 import { retentionNotes } from './retention.ts'
@@ -71,8 +74,8 @@ import { bindListeners, type ListenerSpec } from '../pending-listener.ts'
 import {
   keepsDeletedRecords,
   readMirrorState,
-} from '../../internal-topics/placement/mirror-state.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
 import {
   ensureWholeNode,

@@ -1,5 +1,5 @@
 /** Finds the options of a start that have no effect, so that the user can be told. */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type { InitialTopic } from '../broker-options.ts'
 import { unusedNotes } from '../config/unused-configs.ts'
 import type { BrokerServices } from '../services.ts'

@@ -5,14 +5,14 @@
 import { join } from 'node:path'
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import {
   absenceNotes,
   namesText,
   placementNotes,
   remoteNotes,
-} from '../../internal-topics/placement/notes.ts'
-import { isTiered } from '../../internal-topics/placement/tiering.ts'
+} from '../../kafka/internal-topics/placement/notes.ts'
+import { isTiered } from '../../kafka/internal-topics/placement/tiering.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
@@ -20,7 +20,7 @@ import {
   type FileSystem,
   META_PROPERTIES_NAME,
 } from '../../storage/index.ts'
-import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { adoptNodeCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
 
 /**
  * Refuses to write to a log directory as a single node unless all of the node's data is in it. A

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { unescape } from 'node:querystring'
 import { BrokerUnreachableError, InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { type ApiName, APIS } from '../../protocol/api-keys.ts'
+import { type ApiName, APIS } from '../../kafka/protocol/api-keys.ts'
 import { Broker } from '../broker.ts'
 import type { Interception } from '../interceptors/interceptors.ts'
 import {
@@ -15,7 +15,7 @@ import {
 import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
-import type { TestCluster } from './cluster.ts'
+import type { TestCluster } from './test-cluster.ts'
 import { type TestClusterView, SingleBrokerView } from './single-broker.ts'
 
 const MAX_BODY_BYTES = 4096

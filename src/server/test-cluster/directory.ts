@@ -6,7 +6,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { permitOfStart, planRecovery } from '../start/plan.ts'
+import { permitOfStart, planRecovery } from '../start/start-plan.ts'
 
 /**
  * Returns the log directory of a broker. Its name has no hyphen, because `broker-1` would be the

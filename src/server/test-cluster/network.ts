@@ -1,6 +1,6 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { type OpenConnection, openConnection } from '../../client/open-connection.ts'
-import type { Address, NodeConnection } from '../../client/node-connection.ts'
+import { type OpenConnection, openConnection } from '../../kafka/client/open-connection.ts'
+import type { Address, NodeConnection } from '../../kafka/client/node-connection.ts'
 import { BrokerUnreachableError } from '../../base/errors.ts'
 import { formatHostPort } from '../../base/text/host-port.ts'
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Broker } from '../broker.ts'
-import type { BrokerStatus, PartitionStatus, TestCluster } from './cluster.ts'
+import type { BrokerStatus, PartitionStatus, TestCluster } from './test-cluster.ts'
 
 /** The members of a test cluster that need no controller. */
 export type TestClusterView = Pick<

@@ -4,7 +4,7 @@
  * of a timeout, or undefined when it passes.
  */
 import { inspect } from 'node:util'
-import { type Assignment, NOTHING_ASSIGNED } from '../../assignors/assignment.ts'
+import { type Assignment, NOTHING_ASSIGNED } from '../../kafka/assignors/assignment.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../groups/classic-group.ts'

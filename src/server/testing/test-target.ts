@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { MetadataImage, NewTopic } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage, NewTopic } from '../../kafka/internal-topics/metadata/image.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
 import type { ConfigManager } from '../topics/config-manager.ts'

@@ -5,7 +5,7 @@
  * `metadata.version`.
  */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
+import type { ConfigValues } from '../../kafka/internal-topics/metadata/image.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
@@ -16,12 +16,12 @@ import {
   baseName,
   brokerSettingsAt,
   perBrokerFault,
-} from '../../internal-topics/configs/kafka-broker-settings.ts'
+} from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
 import {
   atLeast,
   parseConfigValue,
   trimAsciiWhitespace,
-} from '../../internal-topics/configs/type.ts'
+} from '../../kafka/internal-topics/configs/config-def.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './topic-manager.ts'
 

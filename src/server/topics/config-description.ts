@@ -1,4 +1,4 @@
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
 import { BROKER_CONFIGS, brokerSynonyms } from '../config/broker-config-table.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import {
@@ -6,21 +6,21 @@ import {
   parseConfigValue,
   printConfigValue,
   type ConfigKey,
-} from '../../internal-topics/configs/type.ts'
+} from '../../kafka/internal-topics/configs/config-def.ts'
 import {
   brokerSettingsAt,
   kafkaSetting,
   type KafkaBrokerSetting,
   type KafkaBrokerSettings,
-} from '../../internal-topics/configs/kafka-broker-settings.ts'
+} from '../../kafka/internal-topics/configs/kafka-broker-settings.ts'
 import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts'
 import { groupConfigsAt } from '../config/group-config-table.ts'
-import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { ConfigValues, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import {
   isDescribedWhenUnset,
   TOPIC_CONFIGS,
   topicConfigsAt,
-} from '../../internal-topics/configs/topic-config-table.ts'
+} from '../../kafka/internal-topics/configs/topic-config-table.ts'
 import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /**

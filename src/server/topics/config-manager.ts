@@ -16,9 +16,9 @@ import type {
   ConfiguredResource,
   ConfigValues,
   MetadataStore,
-} from '../../internal-topics/metadata/image.ts'
-import { checkTopicConfigs } from '../../internal-topics/configs/topic-config-table.ts'
-import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
+import { checkTopicConfigs } from '../../kafka/internal-topics/configs/topic-config-table.ts'
+import { ELR_FEATURE, metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
 import type { ListenerSpec } from '../pending-listener.ts'
 import { unenforcedRefusal } from '../security/unenforced-configs.ts'
 import { checkBroker } from './config-checks.ts'

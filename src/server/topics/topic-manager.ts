@@ -10,7 +10,12 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion, awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { lacksPartitionDir, makeWayFor, reconcilePartitionDirs, type StrayDir } from './folders.ts'
+import {
+  lacksPartitionDir,
+  makeWayFor,
+  reconcilePartitionDirs,
+  type StrayDir,
+} from './partition-dirs.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { MetricNames } from './metric-names.ts'
@@ -20,11 +25,11 @@ import type {
   MetadataStore,
   NewTopic,
   TopicImage,
-} from '../../internal-topics/metadata/image.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+} from '../../kafka/internal-topics/metadata/image.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../../kafka/internal-topics/configs/topic-config-table.ts'
 
 /**
  * The number of new partitions whose files may be waiting for their sync before the next partition

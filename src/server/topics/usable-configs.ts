@@ -3,8 +3,8 @@
  * controllers may have stored invalid values, which are ignored and reported instead of stopping
  * the broker.
  */
-import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import type { ConfigValues, MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'

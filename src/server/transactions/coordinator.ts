@@ -9,7 +9,7 @@ import {
 } from '../scheduling/clock.ts'
 import { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { TransactionCompletion, type MarkerHold } from './completion.ts'
 import { coordinatorError } from '../coordinator/append.ts'

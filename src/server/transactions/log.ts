@@ -1,13 +1,13 @@
 import type { ErrorName } from '../../base/error-codes.ts'
-import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
+import type { CoordinatorRecord } from '../../kafka/protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
-import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
+import { coordinatorPartition } from '../../kafka/internal-topics/coordinator-partition.ts'
 import { appendInBatches, coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
 import { type CoordinatorLogReader, weightOf } from '../coordinator/log-reader.ts'
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
-import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 
 /** The only known type of record key. Records with other types are skipped. */
 const TRANSACTION_KEY = 0

@@ -1,4 +1,4 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { errorName, type ErrorName } from '../../base/error-codes.ts'
 import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Clock } from '../scheduling/clock.ts'

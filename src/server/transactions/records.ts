@@ -4,8 +4,8 @@ import {
   readTransactionRecord,
   writeTransactionRecord,
   type CoordinatorRecord,
-} from '../../protocol/coordinator-record.ts'
-import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
+} from '../../kafka/protocol/coordinator-record.ts'
+import type { TransactionLogValue } from '../../kafka/protocol/messages/transaction-log-value.ts'
 import { NO_PARTITIONS, stateId, stateOfId, type Transaction } from './transaction.ts'
 
 /**

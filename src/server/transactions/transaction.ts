@@ -1,4 +1,4 @@
-import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
+import { TRANSACTION_STATES } from '../../kafka/internal-topics/transaction-states.ts'
 
 /** The states that a transactional id can have in this coordinator and in its records. */
 export type LiveTransactionState = Exclude<

@@ -19,8 +19,8 @@ import {
   readLockOwner,
   readWhole,
 } from '../../storage/index.ts'
-import { roomForPins } from '../scan/held-files.ts'
-import type { PinnedDirectory } from './held-folder.ts'
+import { roomForPins } from '../scan/pinned-files.ts'
+import type { PinnedDirectory } from './pinned-directory.ts'
 import { pinPartition, pinLogDir } from './live-files.ts'
 
 export interface DryRunOptions {

@@ -1,6 +1,6 @@
 /**
  * Decides which files a dry run sees in a directory that another process is writing to. The files
- * are pinned, which means kept open (sources/scan/held-files.ts), and the view hides the writer's
+ * are pinned, which means kept open (sources/scan/pinned-files.ts), and the view hides the writer's
  * half-finished steps, such as a roll, a deletion, a swap of the cleaner or a partly written batch.
  */
 import { join } from 'node:path'
@@ -27,8 +27,8 @@ import {
   timeIndexFileName,
   TMP_SUFFIX,
 } from '../../storage/index.ts'
-import { PinnedFiles } from '../scan/held-files.ts'
-import { changedWhileReadError, PinnedDirectory, type VisibleFile } from './held-folder.ts'
+import { PinnedFiles } from '../scan/pinned-files.ts'
+import { changedWhileReadError, PinnedDirectory, type VisibleFile } from './pinned-directory.ts'
 import { writtenSizeOf } from './written-size.ts'
 
 /**

@@ -7,7 +7,7 @@ import {
   isTornTail,
   isZero,
 } from '../../storage/index.ts'
-import { uncheckedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/unchecked-headers.ts'
 
 /**
  * Returns the size in bytes of the completely written part of an active segment, for a dry run

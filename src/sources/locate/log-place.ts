@@ -2,7 +2,7 @@
  * Describes a log for the code that reads its records: its directory, its origin (such as a disk,
  * an archive or a bucket), and whether the directory has all segments of the log.
  */
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import {
   logDirOf,
   type FileSystem,
@@ -12,7 +12,7 @@ import {
   pathIn,
 } from '../../storage/index.ts'
 import { logNamesIn } from '../scan/partition-listing.ts'
-import { isRepairBackup } from './repair-backup.ts'
+import { isRepairBackup } from './partition/repair-backup.ts'
 
 /**
  * A partition directory, with the facts that the caller knows about it and that its files do not

@@ -5,7 +5,7 @@
  */
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber } from '../../kafka/internal-topics/internal-topics.ts'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import {
   belongsToLogDir,
@@ -33,12 +33,12 @@ import {
   NodeLayout,
   type NodeLookup,
   nodeLookup,
-} from '../../internal-topics/placement/node-layout.ts'
+} from '../../kafka/internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isFailedRead } from '../../base/machine-failure.ts'
 import { mountsOf } from './source-mounts.ts'
 import { type LogPlace, logPlace } from './log-place.ts'
-import { refuseRedpanda, refuseVolume } from './below.ts'
+import { refuseRedpanda, refuseVolume } from './nested-log-dirs.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
 /** Thrown if nothing exists at the path in `file`. */
@@ -79,7 +79,7 @@ export interface PartitionPath extends LogPlace {
   readonly logNames: readonly string[]
   /**
    * The entries of that first listing other than the files of segments. They are searched for
-   * skipped logs (sources/locate/passed-over.ts).
+   * skipped logs (sources/locate/skipped/skipped-entries.ts).
    */
   readonly otherNames: readonly string[]
   /**
@@ -116,7 +116,7 @@ export interface LogDirPath {
   readonly partitions: readonly PartitionPath[]
   /**
    * The entries that are not partition directories. They are searched for skipped logs
-   * (sources/locate/passed-over.ts).
+   * (sources/locate/skipped/skipped-entries.ts).
    */
   readonly otherNames: readonly string[]
   /**

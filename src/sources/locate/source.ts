@@ -3,7 +3,7 @@
  *
  * Three terms recur. A path is named if the user gave it. A partition is chosen if it matches the
  * topics and the partition number that the user asked for. The best replica of a partition is the
- * one that is read when the log directories of a cluster are named (sources/locate/replicas.ts).
+ * one that is read when the log directories of a cluster are named (sources/locate/cluster/replicas.ts).
  *
  * A source also carries the command's notes, which are messages that do not affect the exit status,
  * and its omissions, which are the parts of the source that the answer lacks (sources/omission.ts).
@@ -11,8 +11,8 @@
 import { dirname, resolve } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { byTopic, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { byTopic, isKafkaInternalTopic } from '../../kafka/internal-topics/internal-topics.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import {
   type FileSystem,
   inStoredCase,
@@ -23,7 +23,7 @@ import {
 } from '../../storage/index.ts'
 import { findGonePartition, lostPartitions } from '../losses/lost-partitions.ts'
 import { mountsOf, type SourceMounts } from './source-mounts.ts'
-import { groupByNode, requireResolvedLogDir, nodeOf, type NodePaths } from './nodes.ts'
+import { groupByNode, requireResolvedLogDir, nodeOf, type NodePaths } from './cluster/nodes.ts'
 import {
   currentPartitions,
   type LogDirPath,
@@ -38,28 +38,28 @@ import {
   withTopicId,
 } from './resolve-path.ts'
 import { lostLogErrors } from '../losses/loss-report.ts'
-import { ClusterPaths } from './cluster-paths.ts'
-import { groupByCluster, resolvePaths } from './clusters.ts'
+import { ClusterPaths } from './cluster/cluster-paths.ts'
+import { groupByCluster, resolvePaths } from './cluster/cluster-grouping.ts'
 import {
   choiceNotes,
   deletedTopicNotes,
   namedReplicaNotes,
   otherReplicasHint,
   repeatNotes,
-} from './replica-notes.ts'
-import { type PartitionReplicas, pathToRead } from './replicas.ts'
+} from './cluster/replica-notes.ts'
+import { type PartitionReplicas, pathToRead } from './cluster/replicas.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { shortList } from '../../base/text/short-list.ts'
-import { untilNoneMoves } from './live-partition.ts'
-import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
-import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
-import { archiveGuessNotes, dirGuessNotes } from './join-guesses.ts'
-import { findSkippedEntries, type SkippedEntry } from './passed-over.ts'
-import { skippedEntryNotes, type ProposedCommand } from './passed-over-note.ts'
+import { untilNoneMoves } from './partition/live-partition.ts'
+import { isDeletedSegment, undeletedLog } from './files/deleted-segment.ts'
+import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './files/joined-log.ts'
+import { archiveGuessNotes, dirGuessNotes } from './files/join-guesses.ts'
+import { findSkippedEntries, type SkippedEntry } from './skipped/skipped-entries.ts'
+import { skippedEntryNotes, type ProposedCommand } from './skipped/skipped-entry-notes.ts'
 import { TopicSelection } from './topic-selection.ts'
 import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
-import { type NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
-import { asDirectoryOfLogs, freeLogsOf } from './free-logs.ts'
+import { type NodeLayout, nodeLookup } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { asDirectoryOfLogs, freeLogsOf } from './freely-named-logs.ts'
 
 /** The maximum number of topic names in a hint. */
 const MAX_LISTED = 10
@@ -112,7 +112,7 @@ export interface NamedLog {
   readonly partition: PartitionPath
   /** The base offset of the single segment, or undefined for the whole log. */
   readonly segment: bigint | undefined
-  /** Set if the segment forms one log with other named files (sources/locate/joined-log.ts). */
+  /** Set if the segment forms one log with other named files (sources/locate/files/joined-log.ts). */
   readonly joined?: { readonly log: JoinedLog; readonly file: SegmentFile } | undefined
 }
 
@@ -573,7 +573,7 @@ export class Source implements TopicChoice {
 
   /**
    * The files and directories inside the named directories that look like logs, but are not read
-   * (sources/locate/passed-over.ts).
+   * (sources/locate/skipped/skipped-entries.ts).
    */
   get skippedEntries(): readonly SkippedEntry[] {
     return (this.#skippedEntries ??= findSkippedEntries(this, this.wholePartitions()))

@@ -10,18 +10,21 @@
  */
 import { join, resolve } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
-import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
+import { metadataFileNotes } from '../../kafka/internal-topics/metadata/read-metadata-image.ts'
+import { NodeInCluster } from '../../kafka/internal-topics/placement/cluster-layout.ts'
 import {
   replacedTopicsIn,
   retiredRecordsIn,
   retiredRecordsNotes,
-} from '../../internal-topics/placement/mirror-directory.ts'
-import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+} from '../../kafka/internal-topics/placement/mirror-retired-records.ts'
+import type {
+  AbsentPartition,
+  NodeLayout,
+} from '../../kafka/internal-topics/placement/node-layout.ts'
+import { absenceNotes, gapNotes, remoteNotes } from '../../kafka/internal-topics/placement/notes.ts'
 import { isLogInUse, type TopicPartition } from '../../storage/index.ts'
 import { type Omission, readOrOmit } from '../omission.ts'
-import { damagedSideFileNotes } from './damage-notes.ts'
+import { damagedSideFileNotes } from './partition/damaged-side-files.ts'
 import {
   elsewhereOmissions,
   type ReadScope,
@@ -29,7 +32,7 @@ import {
   skippedWithRecords,
   unreadOmissions,
   wholePartitionsIn,
-} from './elsewhere.ts'
+} from './skipped/elsewhere-omissions.ts'
 import { lostLogs } from '../losses/loss-report.ts'
 import type { TopicPartitionFilter } from '../losses/lost-partitions.ts'
 import {
@@ -38,8 +41,8 @@ import {
   unfinishedTopics,
   unplacedGapNotes,
 } from '../losses/mirror-omissions.ts'
-import type { NodePaths } from './nodes.ts'
-import type { ProposedCommand } from './passed-over-note.ts'
+import type { NodePaths } from './cluster/nodes.ts'
+import type { ProposedCommand } from './skipped/skipped-entry-notes.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { bestEffort } from '../../base/machine-failure.ts'

@@ -1,8 +1,8 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
-import { byTopic, isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { TopicPattern } from '../../internal-topics/topic-pattern.ts'
+import { byTopic, isKafkaInternalTopic } from '../../kafka/internal-topics/internal-topics.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import type { TopicPattern } from '../../kafka/internal-topics/topic-pattern.ts'
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
 
 /** A value of `--topic` that is not a valid topic name. */
@@ -148,7 +148,7 @@ async function expressionOf(text: string): Promise<Expression> {
   const listed = commaList(text)
   if (text.includes(',') && listed.length > 0 && listed.every(isValidTopicName))
     return { text, matches: (topic) => topic === text || listed.includes(topic), listed }
-  const { TopicPattern } = await import('../../internal-topics/topic-pattern.ts')
+  const { TopicPattern } = await import('../../kafka/internal-topics/topic-pattern.ts')
   try {
     const pattern = new TopicPattern(text)
     return { text, matches: (topic) => topic === text || pattern.matches(topic), pattern }

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { diskFileSystem as fs } from '../../storage/index.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'

@@ -1,12 +1,12 @@
 /**
  * Finds the offsets that a log once had before its first segment or after its last batch, and
  * gathers the evidence for them. The evidence comes from the expected log, which is the log as its
- * side files describe it (sources/locate/former-log.ts). storage/segments/loss-rules.ts then judges
+ * side files describe it (sources/locate/partition/expected-log.ts). storage/segments/loss-rules.ts then judges
  * whether the offsets are lost.
  */
 import { basename, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   type ConfigProperties,
@@ -22,7 +22,7 @@ import {
 } from '../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
 import type { LogPlace, PartitionDir } from '../locate/log-place.ts'
-import type { ExpectedLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/partition/expected-log.ts'
 import { hasRemoteOffsets, isInSync, topicOfDir } from './replica-facts.ts'
 
 /**

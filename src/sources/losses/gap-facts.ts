@@ -2,7 +2,7 @@
  * Gathers the evidence on a gap between two segments of a log, from which
  * storage/segments/loss-rules.ts decides whether compaction has removed the offsets or a segment is
  * lost. That file defines the fields of `GapFacts`. The evidence comes from the expected log, which
- * is the log as its side files describe it (sources/locate/former-log.ts).
+ * is the log as its side files describe it (sources/locate/partition/expected-log.ts).
  *
  * A pass is one run of the log cleaner over a partition. A segment is rewritten if records were
  * removed from within it. A mark is an empty segment or an added marker by which kafkats has
@@ -10,10 +10,10 @@
  */
 import { dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countUpTo, lastUpTo } from '../../base/collections/count-while.ts'
+import { countUpTo, lastUpTo } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../kafka/internal-topics/placement/compaction.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   compareBackups,
@@ -28,9 +28,9 @@ import {
 } from '../../storage/index.ts'
 import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
-import { type Backup, backupsOf } from '../locate/backup-manifests.ts'
+import { type Backup, backupsOf } from '../locate/partition/backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
-import type { ExpectedLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/partition/expected-log.ts'
 import { findCleanerLimit } from './repeated-key.ts'
 
 /**

@@ -3,7 +3,7 @@
  * file selects those that prove a loss of records, so that they can be kept and later readers still
  * report the loss.
  */
-import { firstAbove } from '../../base/collections/count-while.ts'
+import { firstAbove } from '../../base/collections/binary-search.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import type { PartitionDir } from '../locate/log-place.ts'

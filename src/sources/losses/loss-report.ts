@@ -7,7 +7,7 @@ import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import {
   type Absence,
   absenceNote,
@@ -16,7 +16,7 @@ import {
   reportedPart,
   withGzipped,
 } from './absence.ts'
-import type { ClusterPaths } from '../locate/cluster-paths.ts'
+import type { ClusterPaths } from '../locate/cluster/cluster-paths.ts'
 import { lostPartitions, type TopicPartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import {
@@ -25,7 +25,7 @@ import {
   type PartitionPath,
   type ResolvedPath,
 } from '../locate/resolve-path.ts'
-import { onListing } from '../locate/live-partition.ts'
+import { onListing } from '../locate/partition/live-partition.ts'
 import { omissionOf, type Omissions, readOrOmit } from '../omission.ts'
 
 /** More lost logs than this share one error, because an error for each would hide all other messages. */

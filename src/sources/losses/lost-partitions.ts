@@ -5,9 +5,12 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { usesZooKeeper, modeOfShutdownMarker } from '../../internal-topics/placement/zookeeper.ts'
+import { NodeInCluster } from '../../kafka/internal-topics/placement/cluster-layout.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import {
+  usesZooKeeper,
+  modeOfShutdownMarker,
+} from '../../kafka/internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
   isLivePartitionDir,
@@ -17,8 +20,8 @@ import {
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
-import type { ClusterPaths } from '../locate/cluster-paths.ts'
-import { groupByNode, type NodePaths } from '../locate/nodes.ts'
+import type { ClusterPaths } from '../locate/cluster/cluster-paths.ts'
+import { groupByNode, type NodePaths } from '../locate/cluster/nodes.ts'
 import {
   currentPartitions,
   type PartitionPath,

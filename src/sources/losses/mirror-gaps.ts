@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { isRepartitionTopic } from '../../internal-topics/internal-topics.ts'
+import { isRepartitionTopic } from '../../kafka/internal-topics/internal-topics.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import {
   isPastKeepTime,
@@ -16,15 +16,15 @@ import {
   type MirroredTopicState,
   type MirrorState,
   readMirrorState,
-} from '../../internal-topics/placement/mirror-state.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import {
   type FileSystem,
   isLivePartitionDir,
   logFileName,
   partitionDirName,
 } from '../../storage/index.ts'
-import { uncheckedHeaders } from '../scan/believed-headers.ts'
+import { uncheckedHeaders } from '../scan/unchecked-headers.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'

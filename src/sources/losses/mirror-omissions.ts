@@ -14,11 +14,15 @@ import {
   type MirroredTopicState,
   missingRecordNotes,
   unfinishedText,
-} from '../../internal-topics/placement/mirror-state.ts'
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
 import { offsetOfFileName, partitionDirName } from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
-import { elsewhereOmissions, type ReadScope, type RequestedRange } from '../locate/elsewhere.ts'
+import {
+  elsewhereOmissions,
+  type ReadScope,
+  type RequestedRange,
+} from '../locate/skipped/elsewhere-omissions.ts'
 import { absenceText } from './absence.ts'
 import { OmittedOffsets, mirrorStateOf, mirroredTopicAt, stillLostIn } from './mirror-gaps.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'

@@ -1,10 +1,10 @@
 /**
  * Finds the offsets that a log lacks before its first segment, between its segments and after its
  * last batch, and decides whether they are lost. It compares the segments with the expected log,
- * which is the log as its side files describe it (sources/locate/former-log.ts).
+ * which is the log as its side files describe it (sources/locate/partition/expected-log.ts).
  */
 import { resolve } from 'node:path'
-import { firstAbove, positionAmong } from '../../base/collections/count-while.ts'
+import { firstAbove, positionAmong } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import {
   type ConfigProperties,
@@ -18,10 +18,10 @@ import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { type LogPlace, logPlace, type PartitionDir } from '../locate/log-place.ts'
-import { ExpectedLog } from '../locate/former-log.ts'
+import { ExpectedLog } from '../locate/partition/expected-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
-import { isRepairBackup } from '../locate/repair-backup.ts'
+import { isRepairBackup } from '../locate/partition/repair-backup.ts'
 import {
   hasConfiguredPolicy,
   isCompactionOff,

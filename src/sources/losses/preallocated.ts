@@ -5,7 +5,7 @@
 import { basename, join, resolve } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import type { TopicConfigs } from '../../kafka/internal-topics/placement/topic-configs.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   logDirOf,

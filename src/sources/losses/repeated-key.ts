@@ -8,7 +8,7 @@ import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { txnIndexFileName } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import type { ExpectedLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/partition/expected-log.ts'
 
 /**
  * The limits on the number of keys and on the bytes that are read on each side of the cleaner's

@@ -4,15 +4,15 @@
  * metadata log, the checkpoints, and the configs that the user gave.
  */
 import { basename, dirname, join } from 'node:path'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
-import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import type { PartitionState } from '../../kafka/internal-topics/metadata/partition-state.ts'
+import { logDirectoryAt } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
 import {
   type MirroredTopicState,
   readMirrorState,
-} from '../../internal-topics/placement/mirror-state.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { isTiered, remoteOffsetsOf } from '../../kafka/internal-topics/placement/tiering.ts'
 import {
   type ConfigProperties,
   type EpochEntry,

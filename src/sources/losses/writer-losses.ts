@@ -1,8 +1,8 @@
 import { basename, join, resolve } from 'node:path'
-import { firstAbove, lastUpTo } from '../../base/collections/count-while.ts'
+import { firstAbove, lastUpTo } from '../../base/collections/binary-search.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../kafka/internal-topics/placement/compaction.ts'
 import {
   type ConfigProperties,
   logDirOf,
@@ -25,7 +25,7 @@ import {
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { endsWithAddedMarker } from '../scan/segment-probes.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
-import type { ExpectedLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/partition/expected-log.ts'
 import { type Absence, absenceNote, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 

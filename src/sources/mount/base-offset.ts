@@ -12,7 +12,7 @@ import {
   type OpenFile,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import { entriesIn, walkFromAnyOffset } from '../locate/file-kind.ts'
+import { entriesIn, walkFromAnyOffset } from '../locate/files/file-kind.ts'
 
 const SAMPLED_ENTRIES = 16
 /**

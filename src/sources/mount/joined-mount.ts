@@ -5,7 +5,7 @@
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import type { Mounted } from '../objects/read-only-mount.ts'
-import { type StandaloneFile, mountFiles } from './loose-mount.ts'
+import { type StandaloneFile, mountFiles } from './standalone-mount.ts'
 
 /** The prefix of a virtual directory's name, which is followed by its number. */
 const MARK = 'joined!'

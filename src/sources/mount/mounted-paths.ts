@@ -6,7 +6,7 @@
  * - Stores are S3 buckets and archives (sources/mount/store-mounts.ts).
  * - Tiered storage appears as partition directories with the remote segments
  *   (sources/tiered/tiered-mount.ts).
- * - Standalone files are streams and renamed files (sources/mount/loose-files.ts).
+ * - Standalone files are streams and renamed files (sources/mount/standalone-files.ts).
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import {
@@ -33,15 +33,15 @@ import { PartitionView } from '../tiered/partition-view.ts'
 import type { RemoteContext } from '../tiered/remote-segment.ts'
 import { TieredMount, type TieredParent } from '../tiered/tiered-mount.ts'
 import type { SourceMounts } from '../locate/source-mounts.ts'
-import { resolvePaths } from '../locate/clusters.ts'
+import { resolvePaths } from '../locate/cluster/cluster-grouping.ts'
 import type { ResolvedPath } from '../locate/resolve-path.ts'
-import { StandaloneBuckets } from './buckets-alone.ts'
+import { StandaloneBuckets } from './standalone-buckets.ts'
 import { TieredPartitions } from './tiered-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
 import { type ErrorContext, finishHint, type HintContext } from '../hints.ts'
-import { StandaloneFiles } from './loose-files.ts'
-import { findStandalonePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
-import { mountRenamedDirectory } from './loose-folders.ts'
+import { StandaloneFiles } from './standalone-files.ts'
+import { findStandalonePath, isKnownName, STDIN_PATH } from './standalone-paths.ts'
+import { mountRenamedDirectory } from './renamed-directories.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 import { omissionOf, type Omissions } from '../omission.ts'
 

@@ -14,7 +14,7 @@ import {
   parsePartitionDir,
 } from '../../storage/index.ts'
 import { finishHint } from '../hints.ts'
-import { findCutSegment } from '../locate/repair-backup.ts'
+import { findCutSegment } from '../locate/partition/repair-backup.ts'
 import { chosenTopicsOf, Source, type SourceOptions } from '../locate/source.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
@@ -26,7 +26,7 @@ import {
   refuseOtherArchive,
   refuseOtherUrl,
 } from './store-paths.ts'
-import { findStandalonePath } from './loose-paths.ts'
+import { findStandalonePath } from './standalone-paths.ts'
 import { findTerminalNoteOfLog } from '../scan/terminal-copy.ts'
 import { type Omission, Omissions } from '../omission.ts'
 

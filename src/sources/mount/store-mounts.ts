@@ -9,7 +9,7 @@ import {
   InvalidArgumentError,
   type KafkatsError,
 } from '../../base/errors.ts'
-import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import { SCHEMAS_PARTITION } from '../../kafka/internal-topics/internal-topics.ts'
 import {
   type FileSystem,
   isLogDir,

@@ -16,7 +16,7 @@ import {
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
-import { OTHER_ARCHIVE } from '../locate/file-kind.ts'
+import { OTHER_ARCHIVE } from '../locate/files/file-kind.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
 /**

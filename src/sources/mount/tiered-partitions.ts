@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
-import { isKafkaInternalTopic } from '../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../kafka/internal-topics/internal-topics.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { remoteOffsetsOf } from '../../kafka/internal-topics/placement/tiering.ts'
 import {
   checkpointedName,
   type FileSystem,
@@ -26,7 +26,7 @@ import { PartitionView } from '../tiered/partition-view.ts'
 import { RemoteLogMetadata } from '../tiered/remote-log-metadata.ts'
 import type { RemoteLogSource } from '../tiered/remote-log.ts'
 import { orDamage, type RemoteContext } from '../tiered/remote-segment.ts'
-import { ListingReader } from '../read/record-reader.ts'
+import { ListingReader } from '../../read/partition/listing-reader.ts'
 import { logPlace } from '../locate/log-place.ts'
 
 export interface JoinOptions {

@@ -1,7 +1,7 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
-import { intactBatches } from '../locate/intact-batches.ts'
+import { intactBatches } from '../locate/partition/intact-batches.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { doubtText, markerBytes } from './lost-marker.ts'
 import { TransactionOutcomes } from './transaction-outcomes.ts'

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countUpTo, countWhile, positionAmong } from '../../base/collections/count-while.ts'
+import { countUpTo, countWhile, positionAmong } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -14,7 +14,7 @@ import {
   offsetsOfFiles,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
-import type { ExpectedLog } from '../locate/former-log.ts'
+import type { ExpectedLog } from '../locate/partition/expected-log.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions } from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'

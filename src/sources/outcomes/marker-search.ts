@@ -9,14 +9,14 @@
  * that was left out.
  */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions, markerOutcomeOf } from './open-transactions.ts'
 import type { PartitionWalk } from '../scan/partition-walk.ts'
-import type { SnapshotBounds, TransactionEvidence } from './evidence.ts'
+import type { SnapshotBounds, TransactionEvidence } from './transaction-evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 
 /** A range of missing offsets that may have contained markers. */

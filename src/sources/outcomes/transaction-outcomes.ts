@@ -15,7 +15,7 @@
  *
  * A command that sees every batch, such as a copy, a restore or a salvage, passes each to
  * `TransactionOutcomes`, and learns an outcome at the marker. A read needs the outcome before it
- * delivers the records, so sources/read/transaction-scan.ts runs a second walk ahead of the reader,
+ * delivers the records, so read/transactions/transaction-scan.ts runs a second walk ahead of the reader,
  * in one of two ways:
  *
  * - `TransactionLookahead` scans only as far as the marker that is asked for. The default isolation
@@ -23,7 +23,7 @@
  * - `TransactionView` scans to the log end, because `read_committed` needs the last stable offset.
  *
  * Both skip segments that would be fetched twice over a network, and trust the transaction indexes
- * of those (`IndexedAborts`). sources/read/committed-records.ts decides what the default isolation
+ * of those (`IndexedAborts`). read/transactions/committed-records.ts decides what the default isolation
  * does with each outcome.
  */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -40,7 +40,7 @@ import {
 } from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { RepeatedWalks } from '../scan/repeated-walks.ts'
-import { TransactionEvidence } from './evidence.ts'
+import { TransactionEvidence } from './transaction-evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 import { MarkerSearch } from './marker-search.ts'
 import type { ProducersAt } from './side-files.ts'

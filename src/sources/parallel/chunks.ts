@@ -11,7 +11,7 @@ import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import type { Task, WorkAhead } from '../../base/platform/work-ahead.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import { checkChunk, keptHeaderBytes } from './prefix.ts'
+import { checkChunk, keptHeaderBytes } from './check-chunk.ts'
 
 export const CHECKSUM_CHUNK_BYTES = 4 * 1024 * 1024
 /**

@@ -5,7 +5,7 @@
  * over the batches in order, such as a `PartitionWalk` or that of `verify`.
  */
 import { join } from 'node:path'
-import { countWhile, firstAbove, positionAmong } from '../../base/collections/count-while.ts'
+import { countWhile, firstAbove, positionAmong } from '../../base/collections/binary-search.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -20,7 +20,7 @@ import {
   offsetsOfFiles,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
-import { type BatchClaim, LaterBatches } from './false-offsets.ts'
+import { type BatchClaim, LaterBatches } from './later-batches.ts'
 
 /** The location of a batch. */
 export interface BatchEndPosition {

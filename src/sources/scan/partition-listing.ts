@@ -2,12 +2,12 @@
  * Gives a reader a consistent view of a partition directory that a broker may be changing. A
  * listing is the directory's file names at one moment, with the size and inode of each file when it
  * was first looked at. Its files can also be pinned, which keeps them open
- * (sources/scan/held-files.ts). If the listing becomes outdated, sources/locate/live-partition.ts
+ * (sources/scan/pinned-files.ts). If the listing becomes outdated, sources/locate/partition/live-partition.ts
  * makes a new one and repeats the work. In this file, a log is a `.log` file.
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { FileExtent } from '../../base/platform/file-holes.ts'
 import {
@@ -27,7 +27,7 @@ import {
   type LogDirState,
 } from '../../storage/index.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { PinnedFiles } from './held-files.ts'
+import { PinnedFiles } from './pinned-files.ts'
 
 /**
  * Matches the files that make up the segments. A broker removes the directory's other files, and

@@ -5,7 +5,7 @@
  * `export` and `diff` are built on it.
  */
 import { join } from 'node:path'
-import { countUpTo } from '../../base/collections/count-while.ts'
+import { countUpTo } from '../../base/collections/binary-search.ts'
 import { CorruptBatchError, NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -27,7 +27,7 @@ import {
   type SegmentContext,
   SwapView,
 } from '../../storage/index.ts'
-import type { BatchClaim } from './false-offsets.ts'
+import type { BatchClaim } from './later-batches.ts'
 import {
   type BatchEndPosition,
   claimOf,

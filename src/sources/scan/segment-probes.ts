@@ -7,7 +7,7 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
-import { uncheckedHeaders } from './believed-headers.ts'
+import { uncheckedHeaders } from './unchecked-headers.ts'
 import { endOfSegmentAt } from './segment-end.ts'
 
 const MAX_PROBED_BATCHES = 1000

@@ -4,7 +4,7 @@
  * the gaps and the damage that may hide an earlier match.
  */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { bestEffort, ifIntact, isDataError } from '../../base/machine-failure.ts'

@@ -1,6 +1,6 @@
 /**
  * Describes a range of batches that one walk over a partition has read, so that another walk can
- * skip it. A worker thread reads such a range ahead of the command (sources/read/pieces/pieces.ts).
+ * skip it. A worker thread reads such a range ahead of the command (read/pieces/pieces.ts).
  * The description has enough to confirm that the files have not changed in between.
  */
 import { join } from 'node:path'

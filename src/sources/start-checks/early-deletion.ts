@@ -13,8 +13,12 @@ import {
   parsePartitionDir,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { type SettingsLookup, type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  type SettingsLookup,
+  type TopicSettings,
+  topicSettings,
+} from '../locate/partition/topic-settings.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import { retentionByTime } from './expiry.ts'
 import { fingerprint } from './fingerprint.ts'

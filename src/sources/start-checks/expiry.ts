@@ -1,7 +1,7 @@
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import type { TopicConfigs } from '../../kafka/internal-topics/placement/topic-configs.ts'
 import { type LogConfig, parseLogConfig } from '../../storage/index.ts'
 
 /**

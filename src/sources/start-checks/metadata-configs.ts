@@ -1,8 +1,11 @@
 import { join } from 'node:path'
-import { METADATA_DIR_NAME } from '../../internal-topics/metadata/log.ts'
-import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
-import { TOPIC_CONFIGS, topicConfigsAt } from '../../internal-topics/configs/topic-config-table.ts'
-import { type ConfigKey, parseConfigValue } from '../../internal-topics/configs/type.ts'
+import { METADATA_DIR_NAME } from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { metadataLevel } from '../../kafka/internal-topics/metadata/releases.ts'
+import {
+  TOPIC_CONFIGS,
+  topicConfigsAt,
+} from '../../kafka/internal-topics/configs/topic-config-table.ts'
+import { type ConfigKey, parseConfigValue } from '../../kafka/internal-topics/configs/config-def.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type LoadedMetadata, nodesIn } from './metadata-log.ts'

@@ -5,10 +5,10 @@ import {
   METADATA_DIR_NAME,
   type MetadataLog,
   readMetadataLog,
-} from '../../internal-topics/metadata/log.ts'
-import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import { adoptPartitionCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
+import { ClusterLayout } from '../../kafka/internal-topics/placement/cluster-layout.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { parsePartitionDir, topicIdIn } from '../../storage/index.ts'
 import { partitionStateOf } from '../losses/replica-facts.ts'
 import { fingerprint } from './fingerprint.ts'

@@ -7,16 +7,22 @@ import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { bestEffort, isAbsenceOrDamage } from '../../base/machine-failure.ts'
-import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
-import { METADATA_DIR_NAME, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
-import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
-import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
+import { walkMetadataFile } from '../../kafka/internal-topics/metadata/walk-metadata-file.ts'
+import {
+  METADATA_DIR_NAME,
+  METADATA_TOPIC_ID,
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  isSnapshotFooter,
+  isSnapshotHeader,
+} from '../../kafka/internal-topics/metadata/kraft-control.ts'
+import { METADATA_VERSION_FEATURE } from '../../kafka/internal-topics/metadata/releases.ts'
+import { MetadataReplay } from '../../kafka/internal-topics/metadata/replay.ts'
 import {
   parseSnapshotName,
   type SnapshotFile,
   snapshotsIn,
-} from '../../internal-topics/metadata/snapshot-files.ts'
+} from '../../kafka/internal-topics/metadata/snapshot-files.ts'
 import {
   BatchScanner,
   type FileSystem,

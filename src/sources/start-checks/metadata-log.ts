@@ -7,17 +7,26 @@ import { join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../base/errors.ts'
 import { isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import type { KnownTopics } from '../../internal-topics/folder-name.ts'
-import { isCoveredBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
+import type { KnownTopics } from '../../kafka/internal-topics/misnamed-partition-dir.ts'
+import {
+  isCoveredBySnapshot,
+  walkMetadataFile,
+} from '../../kafka/internal-topics/metadata/walk-metadata-file.ts'
 import {
   METADATA_DIR_NAME,
   METADATA_TOPIC,
   METADATA_TOPIC_ID,
-} from '../../internal-topics/metadata/log.ts'
-import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
-import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
-import type { MetadataState, TopicState } from '../../internal-topics/metadata/state.ts'
+} from '../../kafka/internal-topics/metadata/metadata-log.ts'
+import {
+  QUORUM_STATE_NAME,
+  readQuorumState,
+} from '../../kafka/internal-topics/metadata/quorum-state.ts'
+import { METADATA_VERSION_FEATURE } from '../../kafka/internal-topics/metadata/releases.ts'
+import { MetadataReplay } from '../../kafka/internal-topics/metadata/replay.ts'
+import type {
+  MetadataState,
+  TopicState,
+} from '../../kafka/internal-topics/metadata/metadata-state.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   readFailureOf,
@@ -28,12 +37,12 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import { type FindingReporter, offsetsAre } from '../finding.ts'
-import type { TopicIdSource } from '../locate/topic-ids.ts'
+import type { TopicIdSource } from '../locate/partition/topic-ids.ts'
 import { newestSnapshot, snapshotProblem, readMetadataFile } from './metadata-files.ts'
 import { type NewerKafka, newerKafkaOf } from './newer-kafka.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { usesZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
+import { usesZooKeeper } from '../../kafka/internal-topics/placement/zookeeper.ts'
+import { adoptNodeCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The metadata that a broker has after loading the metadata log of a log directory. */

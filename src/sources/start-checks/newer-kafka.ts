@@ -1,13 +1,13 @@
 import { KafkatsError, UnsupportedCompressionError } from '../../base/errors.ts'
-import { NewerMetadataError } from '../../internal-topics/metadata/newer-records.ts'
+import { NewerMetadataError } from '../../kafka/internal-topics/metadata/newer-records.ts'
 import {
   isNewerLevel,
   levelName,
   metadataLevel,
   NEWEST_LEVEL,
-} from '../../internal-topics/metadata/releases.ts'
-import type { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+} from '../../kafka/internal-topics/metadata/releases.ts'
+import type { MetadataReplay } from '../../kafka/internal-topics/metadata/replay.ts'
+import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
 import { UnknownMarkerError } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 

@@ -4,7 +4,7 @@
  * creates an empty log for one that is missing.
  */
 import { basename, dirname, join, resolve } from 'node:path'
-import { correctedDirName } from '../../internal-topics/folder-name.ts'
+import { correctedDirName } from '../../kafka/internal-topics/misnamed-partition-dir.ts'
 import {
   type FileSystem,
   type MetaProperties,
@@ -26,9 +26,12 @@ import {
 } from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { absenceNotes } from '../../internal-topics/placement/notes.ts'
-import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import type {
+  AbsentPartition,
+  NodeLayout,
+} from '../../kafka/internal-topics/placement/node-layout.ts'
+import { absenceNotes } from '../../kafka/internal-topics/placement/notes.ts'
+import { adoptPartitionCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** A log directory, with the facts that decide which partitions belong in it. */

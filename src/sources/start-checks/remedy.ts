@@ -1,6 +1,6 @@
 /**
  * Words the hints on how to repair a partition that a broker refuses to load. A `refusal` is the
- * error at which loading it has failed (sources/start-checks/trial.ts).
+ * error at which loading it has failed (sources/start-checks/load-trial.ts).
  */
 import { basename, join, resolve } from 'node:path'
 import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
@@ -21,10 +21,10 @@ import {
   topicIdProblem,
   type Siblings,
   type TopicIdSource,
-} from '../locate/topic-ids.ts'
+} from '../locate/partition/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
-import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import type { MetadataState } from '../../internal-topics/metadata/state.ts'
+import { adoptPartitionCommand } from '../../kafka/internal-topics/placement/adopt-hint.ts'
+import type { MetadataState } from '../../kafka/internal-topics/metadata/metadata-state.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /**

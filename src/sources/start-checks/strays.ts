@@ -1,12 +1,12 @@
 import { join } from 'node:path'
-import { partitionDirsIn } from '../../internal-topics/placement/directories.ts'
+import { partitionDirsIn } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
 import {
   type FileSystem,
   isCheckpointedDir,
   parsePartitionDir,
   topicIdIn,
 } from '../../storage/index.ts'
-import { readableIdsOf } from './data-root.ts'
+import { readableIdsOf } from './log-dir-checks.ts'
 import { loadMetadata, metadataCure } from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'
 

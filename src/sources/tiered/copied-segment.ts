@@ -9,7 +9,7 @@ import {
 import { type Bytes, EMPTY_CONTENT } from '../objects/bytes.ts'
 import { EPOCHS_SUFFIX } from './object-names.ts'
 import { type IndexKind, RemoteSegment, type SegmentFacts } from './remote-segment.ts'
-import { historyOf, INDEX_SUFFIXES, openSegment } from './segment-files.ts'
+import { historyOf, INDEX_SUFFIXES, openSegment } from './remote-files.ts'
 
 const SUFFIXES: Readonly<Record<IndexKind, string>> = {
   ...INDEX_SUFFIXES,

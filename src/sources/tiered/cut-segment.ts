@@ -1,9 +1,9 @@
 /**
  * Presents a remote segment as if it had been truncated, without changing its objects. That is
  * needed where it overlaps the next segment of the log, or ends in records that a leader change has
- * discarded (sources/tiered/chain.ts).
+ * discarded (sources/tiered/segment-chain.ts).
  */
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
@@ -15,7 +15,7 @@ import {
 } from '../../storage/index.ts'
 import { bufferOf, type Bytes, prefixOf } from '../objects/bytes.ts'
 import type { RemoteSegment } from './remote-segment.ts'
-import { openSegment } from './segment-files.ts'
+import { openSegment } from './remote-files.ts'
 
 /**
  * The contents of a segment's `.log` file and of its offset, time and transaction indexes below an

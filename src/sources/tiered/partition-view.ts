@@ -1,7 +1,7 @@
 /**
  * Presents the remote segments of a tiered partition as the files of an ordinary partition
  * directory, so that all readers work on them unchanged. The segments are those of the partition's
- * chain, which is the sequence of remote segments that makes up its log (sources/tiered/chain.ts).
+ * chain, which is the sequence of remote segments that makes up its log (sources/tiered/segment-chain.ts).
  */
 import { CorruptObjectError } from '../../base/errors.ts'
 import {
@@ -15,7 +15,7 @@ import {
   snapshotFileName,
 } from '../../storage/index.ts'
 import { type Bytes, bytesOf, EMPTY_CONTENT } from '../objects/bytes.ts'
-import type { ChainBounds, Link } from './chain.ts'
+import type { ChainBounds, Link } from './segment-chain.ts'
 import { type CutSegment, cutSegment } from './cut-segment.ts'
 import {
   gapError,
@@ -41,7 +41,7 @@ import {
   type RemoteFile,
   remoteFile,
   segmentFileName,
-} from './segment-files.ts'
+} from './remote-files.ts'
 
 /**
  * The size of the stand-in for a gap, which is a segment that fails when it is read. It has room

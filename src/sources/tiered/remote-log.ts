@@ -1,7 +1,7 @@
 /**
  * Determines the remote part of a tiered partition's log. It gathers each remote segment's offsets
  * and leader epochs, from Kafka's remote log metadata or from the objects, and builds the chain,
- * which is the sequence of segments that makes up the log (sources/tiered/chain.ts).
+ * which is the sequence of segments that makes up the log (sources/tiered/segment-chain.ts).
  */
 import { CorruptObjectError } from '../../base/errors.ts'
 import { type EpochEntry, LeaderEpochs, LOG_SUFFIX } from '../../storage/index.ts'
@@ -13,10 +13,10 @@ import {
   type Link,
   newestOf,
   validEnd,
-} from './chain.ts'
+} from './segment-chain.ts'
 import type { RemotePartitionMetadata } from './remote-log-metadata.ts'
 import { orDamage, type RemoteSegment, type SegmentFacts } from './remote-segment.ts'
-import { historyOf } from './segment-files.ts'
+import { historyOf } from './remote-files.ts'
 
 /**
  * The number of segments above which the chain may be guessed. Up to that number, fetching all

@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path'
 import type { FileSystem } from '../../storage/index.ts'
 import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
 import { PartitionView } from './partition-view.ts'
-import type { RemoteFile } from './segment-files.ts'
+import type { RemoteFile } from './remote-files.ts'
 
 /**
  * A partition directory with files from a bucket: either a partition's log, or a single segment.

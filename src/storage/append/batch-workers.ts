@@ -10,12 +10,12 @@ import { KafkatsError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import { COMPRESSED_PER_STEP } from '../segments/unpacking.ts'
+import { COMPRESSED_PER_STEP } from '../segments/stepwise-decompression.ts'
 import { BYTES_PER_STEP } from '../../base/concurrency/steps.ts'
-import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
+import type { BatchCodecs, BatchOrigin } from '../segments/stepwise-decompression.ts'
 import { PreparationQueue, type JobRequester } from './preparation-queue.ts'
 import type { SerializedAppend } from './preparation-worker.ts'
-import type { PreparationParams, PreparedAppend } from './prepared.ts'
+import type { PreparationParams, PreparedAppend } from './prepared-append.ts'
 
 /**
  * The default time limit for one job. No batch that a producer sends in good faith takes longer.

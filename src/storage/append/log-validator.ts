@@ -23,7 +23,7 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import type { LogRecord, RecordBounds, RecordCursor } from '../../records/record.ts'
-import type { AppendOrigin } from '../producers/append-info.ts'
+import type { AppendOrigin } from '../producers/producer-append-info.ts'
 import { checkOrdinaryRecords } from './ordinary-records.ts'
 
 /** The limits that the broker sets for a client's batch, beyond those of Kafka. */

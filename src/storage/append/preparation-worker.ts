@@ -7,8 +7,8 @@ import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError, type ErrorCode, type KafkatsErrorOptions } from '../../base/errors.ts'
 import { machineFailureOf } from '../../base/machine-failure.ts'
 import { compress, decompress, type CompressionType } from '../../records/compression.ts'
-import type { BatchOrigin } from '../segments/unpacking.ts'
-import { prepareAppend, type PreparationParams, type PreparedAppend } from './prepared.ts'
+import type { BatchOrigin } from '../segments/stepwise-decompression.ts'
+import { prepareAppend, type PreparationParams, type PreparedAppend } from './prepared-append.ts'
 import { collectBuffersAbove } from '../../base/platform/collect-buffers.ts'
 
 /** A message to the worker, which says what to do with `bytes`. */

@@ -1,5 +1,5 @@
 import type { FileSystem } from '../files/file-system.ts'
-import type { ProducerState } from '../producers/state.ts'
+import type { ProducerState } from '../producers/producer-state.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
 /** The part of a `Log` that is needed to store its offsets in checkpoints and to check them. */

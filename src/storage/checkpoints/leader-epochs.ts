@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {

@@ -12,7 +12,7 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { replaceFile, replaceFileInBackground } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { checkpointedName, isCheckpointedDir, OWN_CHECKPOINT_NAME } from '../files/names.ts'
-import { logDirOf, type LogDirState } from '../locks/data-root.ts'
+import { logDirOf, type LogDirState } from '../locks/log-dir-state.ts'
 import type { CheckpointedLog } from './checkpointed-log.ts'
 import { type ConfirmedOffsets, endPositionOf, readConfirmedOffsets } from './confirmed-offsets.ts'
 import {

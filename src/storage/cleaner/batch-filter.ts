@@ -22,7 +22,7 @@ import {
   pauseCheck,
   withDecompressed,
   type BatchCodecs,
-} from '../segments/unpacking.ts'
+} from '../segments/stepwise-decompression.ts'
 import { batchAt } from '../../records/batches.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { wrapperFrom } from '../../records/rewrite.ts'

@@ -19,13 +19,21 @@ import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import { OffsetMap, SLOT_BYTES } from './offset-map.ts'
 import { RewriteCheck } from './rewrite-check.ts'
-import type { ProducerState } from '../producers/state.ts'
+import type { ProducerState } from '../producers/producer-state.ts'
 import type { BatchScanner } from '../segments/batch-scanner.ts'
-import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
+import {
+  createCleanedSegment,
+  replaceSegments,
+  setSegmentModified,
+} from '../segments/segment-operations.ts'
 import { readNextOffset } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { pauseCheck, withDecompressed, type BatchCodecs } from '../segments/unpacking.ts'
+import {
+  pauseCheck,
+  withDecompressed,
+  type BatchCodecs,
+} from '../segments/stepwise-decompression.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 export interface CleanParams {

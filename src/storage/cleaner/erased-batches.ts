@@ -7,7 +7,7 @@ import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
-import type { ProducerState } from '../producers/state.ts'
+import type { ProducerState } from '../producers/producer-state.ts'
 import { emptyBatch, filterBatch } from './batch-filter.ts'
 import type { LogRecord } from '../../records/record.ts'
 

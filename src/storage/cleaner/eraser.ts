@@ -8,8 +8,12 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
-import type { ProducerState } from '../producers/state.ts'
-import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
+import type { ProducerState } from '../producers/producer-state.ts'
+import {
+  createCleanedSegment,
+  replaceSegments,
+  setSegmentModified,
+} from '../segments/segment-operations.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { type ErasureEffect, ErasedBatches, type Erasure } from './erased-batches.ts'

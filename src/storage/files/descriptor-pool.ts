@@ -14,7 +14,7 @@ import { replaceFileInBackground, syncInBackground, tryOpen } from './file-opera
 import { ForwardingFileSystem } from './forwarding.ts'
 import { isOutOfDescriptors, tryChange } from './io-errors.ts'
 import { replacesAnother } from './names.ts'
-import type { WriteJob, BackgroundWriter } from './writer.ts'
+import type { WriteJob, BackgroundWriter } from './background-writer.ts'
 import { WriterThread } from './writer-thread.ts'
 
 /**

@@ -49,7 +49,7 @@ export const BACKUP_DIR_PREFIX = 'kafkats-cut-'
 export const BACKUP_POINTER_PREFIX = 'kafkats-backup-'
 /**
  * The directory with the staged partitions and the rollback journals of commands that have not
- * finished (storage/opening/unfinished.ts).
+ * finished (storage/journal/journal.ts).
  */
 export const UNFINISHED_NAME = 'kafkats-unfinished'
 /**
@@ -118,7 +118,7 @@ export function isOwnEntry(name: string): boolean {
 
 /**
  * Returns the name of the empty file that marks a running pass of the cleaner below an offset
- * (storage/root/pass-mark.ts). Kafka writes no such file, but its suffix makes any broker remove it
+ * (storage/log-dir/pass-mark.ts). Kafka writes no such file, but its suffix makes any broker remove it
  * at startup.
  */
 export function passMarkName(offset: bigint): string {

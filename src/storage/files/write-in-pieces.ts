@@ -1,4 +1,4 @@
-import type { WriteJob, WriteOutcome } from './writer.ts'
+import type { WriteJob, WriteOutcome } from './background-writer.ts'
 
 /**
  * Splits a large background write into several, and returns one job for all. Each piece begins when

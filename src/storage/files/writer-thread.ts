@@ -2,7 +2,12 @@ import { Worker } from 'node:worker_threads'
 import { performance, setImmediate, setTimeout } from '../../base/platform/timers.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { writeInPieces } from './write-in-pieces.ts'
-import type { PinnedDescriptor, WriteJob, WriteOutcome, BackgroundWriter } from './writer.ts'
+import type {
+  PinnedDescriptor,
+  WriteJob,
+  WriteOutcome,
+  BackgroundWriter,
+} from './background-writer.ts'
 import * as ring from './writer-ring.ts'
 
 /**

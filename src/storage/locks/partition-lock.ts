@@ -29,7 +29,7 @@ import {
 } from './lock-owner.ts'
 import { isOnLocalDisk, openLockFile, openWithPosixLock, tryPosixLock } from './posix-lock.ts'
 import { openFileLimit } from '../files/open-file-limit.ts'
-import { retryIfRemoved } from './racing.ts'
+import { retryIfRemoved } from './retry-if-removed.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 const MAX_LOCK_BYTES = 4096

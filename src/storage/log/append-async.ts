@@ -1,12 +1,12 @@
 import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
-import type { AppendInfo } from '../append/info.ts'
-import type { AppendPlan } from '../append/plan.ts'
-import { movePlan } from '../append/prepared.ts'
+import type { AppendInfo } from '../append/append-info.ts'
+import type { AppendPlan } from '../append/append-plan.ts'
+import { movePlan } from '../append/prepared-append.ts'
 import type { LogFlusher } from '../flush/log-flusher.ts'
-import { checkProducers } from '../producers/check.ts'
+import { checkProducers } from '../producers/producer-check.ts'
 import { append, changesEpochs, rollBackWriteAhead } from './append.ts'
 import { roll, shouldRoll } from './roll.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 
 /** Returns an append's plan for the current log end offset. */
 type Planner = () => AppendPlan | undefined
@@ -54,7 +54,7 @@ interface Appended {
  *
  * - Appends enter the log in the order of their calls. While one is queued, every later one queues
  *   behind it.
- * - A writer thread (storage/files/writer.ts) may write a batch to the end of the segment in
+ * - A writer thread (storage/files/background-writer.ts) may write a batch to the end of the segment in
  *   advance. Those bytes count only once {@link append} accepts them, and otherwise
  *   {@link rollBackWriteAhead} truncates them. A crash can leave them in the log, so they must pass
  *   the producer checks first.

@@ -1,18 +1,22 @@
 /**
  * The last step of every append. It takes validated batches with their offsets (an `AppendPlan`,
- * from storage/append/plan.ts), stores a new leader epoch, rolls the segment if necessary, checks
+ * from storage/append/append-plan.ts), stores a new leader epoch, rolls the segment if necessary, checks
  * the producer state, and writes the bytes.
  */
 import { KafkatsError, RecordListTooLargeError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { nothingAppended, type AppendInfo } from '../append/info.ts'
-import type { AppendPlan } from '../append/plan.ts'
+import { nothingAppended, type AppendInfo } from '../append/append-info.ts'
+import type { AppendPlan } from '../append/append-plan.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
 import { SyncError } from '../files/io-errors.ts'
-import { checkProducers, type KnownProducers, type ProducerCheck } from '../producers/check.ts'
-import { firstOffsetOf } from '../producers/state-entry.ts'
+import {
+  checkProducers,
+  type KnownProducers,
+  type ProducerCheck,
+} from '../producers/producer-check.ts'
+import { firstOffsetOf } from '../producers/producer-state-entry.ts'
 
 /** The result or the error of one append of {@link appendAll}. */
 export type LogAppendOutcome = { readonly info: AppendInfo } | { readonly error: KafkatsError }
@@ -288,7 +292,7 @@ function assignEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): vo
 }
 
 /**
- * Truncates a batch that the writer thread (storage/files/writer.ts) wrote in advance but that was
+ * Truncates a batch that the writer thread (storage/files/background-writer.ts) wrote in advance but that was
  * not appended. This must precede a new leader epoch, or the batch would belong to that epoch after
  * a crash. A failure leaves the log unusable.
  */

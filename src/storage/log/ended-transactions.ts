@@ -1,7 +1,7 @@
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import type { LoadFinding } from '../opening/permit.ts'
 import { type TransactionTrace, traceTransactions } from '../producers/transaction-traces.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 
 /**
  * Rebuilds the producer state from the log if it lists a transaction as open that has already ended

@@ -12,7 +12,7 @@ import { collectAbortedTxns } from '../segments/fetch.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
 import { beginsAtOrAbove, CheckedBatches, provenLossError } from './checked-batches.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 
 type Batches = Generator<Batch, void, void>
 

@@ -5,7 +5,7 @@
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { RollParams } from '../segments/segment.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 
 /**
  * A segment of more than this size may always roll, because the size of the disk bounds the number

@@ -5,7 +5,7 @@
  */
 import { isDataError } from '../../base/machine-failure.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './log-state.ts'
 
 /** How much one step of a long truncation removes. */
 export interface TruncationStride {

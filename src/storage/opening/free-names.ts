@@ -14,8 +14,8 @@ import {
   parseFileName,
   parsePartitionDir,
 } from '../files/names.ts'
-import { belongsToLogDir, isLogDir } from '../locks/data-root.ts'
-import { holdsSegments, isConfirmedLogWithSegments } from './log-folders.ts'
+import { belongsToLogDir, isLogDir } from '../locks/log-dir-state.ts'
+import { holdsSegments, isConfirmedLogWithSegments } from './log-detection.ts'
 
 /**
  * The reason why a directory cannot be a log. In a message, `reason` follows the directory's path.

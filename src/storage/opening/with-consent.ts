@@ -15,7 +15,7 @@ import { type ConsentHint, permitFor, permitForAnyLoss, permitWithoutCuts } from
 import { type EndCheck, findDamagedEnd } from './damaged-end.ts'
 import { isClosedIntact } from './intact-log.ts'
 import type { LoadOptions, LogOptions } from './options.ts'
-import { findLostOffsets } from './own-evidence.ts'
+import { findLostOffsets } from './lost-offsets.ts'
 import type { LoadedLog, Permit } from './permit.ts'
 import { Trial, type TrialResult } from './trial.ts'
 

@@ -1,7 +1,7 @@
 import { int64Key } from '../../base/collections/safe-key.ts'
-import { ProducerAppendInfo, type AppendOrigin } from './append-info.ts'
-import type { KnownProducers } from './check.ts'
-import { ProducerStateEntry } from './state-entry.ts'
+import { ProducerAppendInfo, type AppendOrigin } from './producer-append-info.ts'
+import type { KnownProducers } from './producer-check.ts'
+import { ProducerStateEntry } from './producer-state-entry.ts'
 import type { Verifications } from './verification.ts'
 
 /**

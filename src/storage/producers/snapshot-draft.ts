@@ -6,7 +6,7 @@ import {
   PRODUCERS_PER_STEP,
   type ProducerSnapshotEntry,
 } from './snapshot.ts'
-import type { ProducerStateEntry } from './state-entry.ts'
+import type { ProducerStateEntry } from './producer-state-entry.ts'
 
 /** The number of consecutive buckets of the producer map that form one page. */
 const BUCKETS_PER_PAGE = 2048

@@ -1,4 +1,4 @@
-import { countUpTo } from '../../base/collections/count-while.ts'
+import { countUpTo } from '../../base/collections/binary-search.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { offsetOfFileName, SNAPSHOT_SUFFIX } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'

@@ -4,7 +4,7 @@
  */
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import type { StartedTxn } from './append-info.ts'
+import type { StartedTxn } from './producer-append-info.ts'
 
 /** The evidence in the log for a transaction that a producer state lists as open. */
 export interface TransactionTrace extends StartedTxn {

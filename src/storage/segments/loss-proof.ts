@@ -4,7 +4,7 @@
  * prove that they were lost. `Log` uses this to throw instead of silently skipping them.
  */
 import { closeAfter } from '../../base/close-after.ts'
-import { countWhile, firstAbove } from '../../base/collections/count-while.ts'
+import { countWhile, firstAbove } from '../../base/collections/binary-search.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides which of a log's oldest segments may be deleted: by the log start offset, by
- * `retention.bytes` and by `retention.ms`. storage/log/start.ts deletes them.
+ * `retention.bytes` and by `retention.ms`. storage/log/log-start.ts deletes them.
  */
 import type { LogConfig } from '../config/log-config.ts'
 import type { LogSegment } from './segment.ts'

@@ -2,7 +2,7 @@
  * Finds the offset for a timestamp, as a ListOffsets request does. This implements
  * `Log.offsetForTimestamp`, in short steps between which the log may change.
  */
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -10,7 +10,7 @@ import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { RemotePart } from '../files/mounts.ts'
 import type { LogSegment } from './segment.ts'
-import { pauseCheck, withDecompressed, type BatchCodecs } from './unpacking.ts'
+import { pauseCheck, withDecompressed, type BatchCodecs } from './stepwise-decompression.ts'
 import { findUntrimmedTime } from './untrimmed-indexes.ts'
 
 /**

@@ -4,7 +4,7 @@
  * segment. Their used entries may be ahead of the log, or left from before a truncation, so an
  * entry counts here only if the log has the batch that it names.
  */
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from '../../base/collections/binary-search.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'

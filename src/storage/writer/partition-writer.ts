@@ -2,17 +2,17 @@
  * Opens one partition for a command or for `openLog` to write in place, whether it lies in a
  * broker's log directory or alone. Before anything changes, the opening is planned in a trial,
  * which is a rehearsal in memory. The plan has the permit for the truncations that recovery may
- * make (storage/writer/opening-backup.ts).
+ * make (storage/writer/opening-plan.ts).
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { lowest } from '../../base/collections/highest.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { lowerEndCheckpoints } from '../checkpoints/end-checkpoints.ts'
-import type { LockProbe } from '../locks/data-root-guard.ts'
-import { logDirOf, readLogDirState, type LogDirState } from '../locks/data-root.ts'
+import type { LockProbe } from '../locks/log-dir-guard.ts'
+import { logDirOf, readLogDirState, type LogDirState } from '../locks/log-dir-state.ts'
 import { LOG_SUFFIX, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
-import { retryIfRemoved } from '../locks/racing.ts'
+import { retryIfRemoved } from '../locks/retry-if-removed.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { restoreModified } from '../files/file-operations.ts'
@@ -23,8 +23,8 @@ import {
   type OpeningOptions,
   type OpeningPlan,
   planOpening,
-} from './opening-backup.ts'
-import { LogDirSession } from './root-session.ts'
+} from './opening-plan.ts'
+import { LogDirSession } from './log-dir-session.ts'
 import { inStoredCase } from '../files/letter-case.ts'
 import {
   storedOffsetsOf,

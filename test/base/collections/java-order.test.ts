@@ -6,7 +6,7 @@ import {
   sizedHashMapOrder,
 } from '../../../src/base/collections/java-order.ts'
 import { parseUuid, randomUuid } from '../../../src/base/bytes/uuid.ts'
-import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
+import { coordinatorPartition } from '../../../src/kafka/internal-topics/coordinator-partition.ts'
 
 /** What Java 17 said. */
 it.each([

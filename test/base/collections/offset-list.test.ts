@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ChosenOffsets } from '../../../src/sources/read/chosen-offsets.ts'
+import { ChosenOffsets } from '../../../src/read/selection/chosen-offsets.ts'
 import { indexFrom, offsetAt, offsetListOf } from '../../../src/base/collections/offset-list.ts'
 
 const steps = fc.array(fc.constantFrom(1n, 2n, 65_534n, 65_535n, 65_536n, 2n ** 53n))

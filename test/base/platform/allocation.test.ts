@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const WATCH = fileURLToPath(new URL('../../support/in-heap-arrays.cjs', import.meta.url))
 const urlOf = (path: string): string =>

@@ -17,7 +17,7 @@ import {
   writePollEntry,
 } from '../../../src/base/platform/linux.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
 import { IS_LINUX } from '../../linux-tests.ts'
 import { needLinux } from '../../support/linux.ts'

@@ -8,7 +8,7 @@ import {
   THREAD_JOBS,
   type ThreadJob,
 } from '../../../src/base/platform/thread-budget.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { useHost } from '../../support/host.ts'
 import { replaceProperty } from '../../support/run-command.ts'
 

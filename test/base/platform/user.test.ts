@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { userShell } from '../../../src/base/platform/user.ts'
 import { wrap } from '../../../src/render/wrap.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
-import { IMITATIONS } from '../../support/folders/other-systems.ts'
+import { IMITATIONS } from '../../support/dirs/other-systems.ts'
 
 afterEach(() => void vi.unstubAllEnvs())
 

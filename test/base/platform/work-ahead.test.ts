@@ -7,7 +7,7 @@ import {
   type TaskList,
   WorkAhead,
 } from '../../../src/base/platform/work-ahead.ts'
-import { heldWorkers } from '../../support/held-workers.ts'
+import { heldWorkers } from '../../support/manual-workers.ts'
 import { useOrderCode } from '../../support/worker-code.ts'
 
 const square = (index: number): TaskResult<number> => ({ result: index ** 2, bytes: 0 })

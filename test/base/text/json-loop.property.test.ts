@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { compactJson } from '../../../src/base/text/compact-json.ts'
 import { JsonField } from '../../../src/base/text/json-fields.ts'
 import type { ByteWindow } from '../../../src/base/text/json-loop.ts'
-import { DECODE_DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
+import { DECODE_DECLINED, findDecodeLoop } from '../../../src/formats/decode/loop/decode-loop.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 const NAMES = ['a', 'ab', '', 'é', '/', '0', '1', 'length', 'a name of more than a vector']

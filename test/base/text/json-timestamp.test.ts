@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parseDateTime } from '../../../src/base/text/date-time.ts'
 import { JsonTimestamp } from '../../../src/base/text/json-timestamp.ts'
-import { parseNanos } from '../../../src/sources/read/time-type.ts'
+import { parseNanos } from '../../../src/read/where/time-type.ts'
 
 const DATES = [
   '2026-01-02',

@@ -6,7 +6,7 @@ import { readServerProperties } from '../../../src/server/config/server-properti
 import { parseProperties } from '../../../src/storage/index.ts'
 import { parseCharset, Utf8Converter } from '../../../src/base/text/charset.ts'
 import { MAX_SMALL_FILE_BYTES, readTextFile } from '../../../src/base/text/text-file.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const TEXT = 'alice:Müller 12 €\nbob:x\n'
 const WINDOWS_1252 = Buffer.from(TEXT.replace('€', '\x80'), 'latin1')

@@ -16,7 +16,7 @@ import {
   range,
   requestOf,
 } from '../overload/support/requests.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import {

@@ -3,7 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { AttackClient } from '../overload/client.ts'
 import {
   DELETE_GROUPS,
@@ -41,9 +41,9 @@ import {
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../../src/records/layout.ts'
 import { BROKER_CONFIGS } from '../../../src/server/config/broker-config-table.ts'
-import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
-import { TOPIC_CONFIGS } from '../../../src/internal-topics/configs/topic-config-table.ts'
-import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
+import { RESOURCE_TYPES } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
+import { TOPIC_CONFIGS } from '../../../src/kafka/internal-topics/configs/topic-config-table.ts'
+import { coordinatorPartition } from '../../../src/kafka/internal-topics/coordinator-partition.ts'
 import {
   accepted,
   batchOf,

@@ -29,13 +29,13 @@ import {
   recordOf,
   requestOf,
 } from '../overload/support/requests.ts'
-import type { ListOffsetsRequest } from '../../../src/protocol/messages/list-offsets-request.ts'
-import type { OffsetFetchRequest } from '../../../src/protocol/messages/offset-fetch-request.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import type { ListOffsetsRequest } from '../../../src/kafka/protocol/messages/list-offsets-request.ts'
+import type { OffsetFetchRequest } from '../../../src/kafka/protocol/messages/offset-fetch-request.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { readControlRecordType } from '../../../src/records/control-record.ts'
-import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
 import type { MiniController } from '../../support/kafka/mini-controller.ts'
 
 /** @returns the error code */

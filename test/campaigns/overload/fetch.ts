@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
+import { FETCH_REQUEST } from '../../../src/kafka/protocol/messages/fetch-request.ts'
 import { answerOf, plainSocket } from '../../support/server/hand-made-tls.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { FETCH, LIST_OFFSETS, METADATA, PRODUCE } from './exchanges.ts'

@@ -4,9 +4,9 @@ import {
   OPERATIONS,
   PATTERNS,
   RESOURCES,
-} from '../../../src/internal-topics/metadata/access-control-list.ts'
-import { DESCRIBE_ACLS_REQUEST } from '../../../src/protocol/messages/describe-acls-request.ts'
-import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/protocol/messages/describe-configs-request.ts'
+} from '../../../src/kafka/internal-topics/metadata/access-control-list.ts'
+import { DESCRIBE_ACLS_REQUEST } from '../../../src/kafka/protocol/messages/describe-acls-request.ts'
+import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/describe-configs-request.ts'
 import type { MiniController } from '../../support/kafka/mini-controller.ts'
 import { AttackClient, frameOf } from './client.ts'
 import {

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { bashCompletion } from '../../../src/cli/completion/bash.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const flag = (name: string, more: object = {}) => ({ name, type: 'option', ...more })
 const SCRIPT = bashCompletion('kafkats', [

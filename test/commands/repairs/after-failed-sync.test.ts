@@ -13,9 +13,9 @@ import {
 } from '../../../src/storage/index.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
 import { damaged, prepared } from '../../support/durability/writers.ts'
-import { numberedBatch } from '../../support/folders/numbered-log.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { writeReplica } from '../../support/folders/written-replicas.ts'
+import { numberedBatch } from '../../support/dirs/numbered-log.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { writeReplica } from '../../support/dirs/written-replicas.ts'
 import { needLinux } from '../../support/linux.ts'
 import { runCommand } from '../../support/run-command.ts'
 

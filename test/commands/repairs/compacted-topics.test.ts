@@ -7,7 +7,7 @@ import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
 import Retain from '../../../src/commands/retain.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { decoderHint } from '../../../src/formats/decode/decoder-hint.ts'
-import { NO_FILTER } from '../../../src/sources/read/filter.ts'
+import { NO_FILTER } from '../../../src/read/filter/record-filter.ts'
 
 const START = '0000019b76daa800'
 

@@ -2,8 +2,8 @@ import avro from 'avsc'
 import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { expect, test } from 'vitest'
-import { avroDecoder } from '../../../src/formats/decode/avro.ts'
-import { protobufDecoder } from '../../../src/formats/decode/protobuf.ts'
+import { avroDecoder } from '../../../src/formats/decode/avro/decoder.ts'
+import { protobufDecoder } from '../../../src/formats/decode/protobuf/decoder.ts'
 import { shortestFloat } from '../../../src/formats/decode/shortest-float.ts'
 
 async function throughProtobuf(text: string, message: Record<string, unknown>): Promise<unknown> {

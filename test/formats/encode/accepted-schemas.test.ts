@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Read from '../../../src/commands/read.ts'
 import { readSchemaFile } from '../../../src/formats/encode/schema-file.ts'
-import { parseSchema } from '../../../src/schema-types/parsed-schema.ts'
+import { parseSchema } from '../../../src/kafka/schema-types/parse-schema.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../../support/schema-log.ts'
 

@@ -3,8 +3,8 @@ import * as fc from 'fast-check'
 import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { csvWriter } from '../../../src/formats/export/csv.ts'
-import { encodeBytes } from '../../../src/sources/read/record-json.ts'
-import { RecordView, type RecordContext } from '../../../src/sources/read/record-view.ts'
+import { encodeBytes } from '../../../src/read/print/record-json.ts'
+import { RecordView, type RecordContext } from '../../../src/read/selection/record-view.ts'
 
 const CONTEXT: RecordContext = {
   timestampType: 'CreateTime',

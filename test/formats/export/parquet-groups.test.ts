@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RowGroupPieceSizer } from '../../../src/formats/export/parquet-groups.ts'
-import { pieceSize } from '../../../src/sources/read/pieces/cut.ts'
+import { pieceSize } from '../../../src/read/pieces/piece-cut.ts'
 
 /** Reads pieces whose rows fill such a share of a group at the usual size, and returns their fills. */
 function read(pieces: RowGroupPieceSizer, usualFill: number, length: number): number[] {

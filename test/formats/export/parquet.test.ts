@@ -2,7 +2,7 @@ import { parquetMetadata, parquetReadObjects } from 'hyparquet'
 import { expect, test } from 'vitest'
 import { leafType } from '../../../src/formats/export/leaf-types.ts'
 import { parquetWriter } from '../../../src/formats/export/parquet.ts'
-import { RecordView } from '../../../src/sources/read/record-view.ts'
+import { RecordView } from '../../../src/read/selection/record-view.ts'
 
 /** Every third record has no producer, and nulls, lists and sizes vary, so that pages end at different rows in each column. */
 function rowOf(index: number) {

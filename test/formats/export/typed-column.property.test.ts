@@ -8,15 +8,15 @@ import {
   NULL_TYPE,
   typeOfValue,
   unifiedType,
-} from '../../../src/formats/decode/column-type.ts'
+} from '../../../src/formats/decode/types/column-type.ts'
 import { JsonValue } from '../../../src/formats/decode/json-text.ts'
-import { typeWithJson } from '../../../src/formats/decode/json-type.ts'
+import { typeWithJson } from '../../../src/formats/decode/types/inferred-type.ts'
 import { typeWithDecoded } from '../../../src/formats/export/decoded-types.ts'
 import { LeafColumn, ParquetFile } from '../../../src/formats/export/parquet-file.ts'
-import { RleEncoder } from '../../../src/formats/export/parquet-runs.ts'
+import { RleEncoder } from '../../../src/formats/export/parquet-rle.ts'
 import { TypedColumn } from '../../../src/formats/export/typed-column.ts'
 import { columnNotes } from '../../../src/formats/export/column-notes.ts'
-import { parseJsonLossless } from '../../../src/formats/decode/long-numbers.ts'
+import { parseJsonLossless } from '../../../src/formats/decode/lossless-numbers.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 /** The file is empty if a value does not fit. */

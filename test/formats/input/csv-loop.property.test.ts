@@ -1,7 +1,11 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../../src/base/bytes/views.ts'
-import { CsvRowScanner, type CsvSyntax, QUOTINGS } from '../../../src/formats/input/csv/fields.ts'
+import {
+  CsvRowScanner,
+  type CsvSyntax,
+  QUOTINGS,
+} from '../../../src/formats/input/csv/row-scanner.ts'
 import { ROW_DECLINED, findCsvLoop } from '../../../src/formats/input/csv/loop.ts'
 import { jsonMembersOf, RowBuffer } from '../../../src/formats/input/row-buffer.ts'
 import { fuzz } from '../../support/fuzz.ts'

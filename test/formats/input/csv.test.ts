@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { CsvReader } from '../../../src/formats/input/csv/reader.ts'
-import type { TextOptions } from '../../../src/formats/input/formats.ts'
+import type { TextOptions } from '../../../src/formats/input/text-formats.ts'
 import {
   MAX_INPUT_COLUMNS,
   MAX_NAMES_BYTES,

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type Encodings } from '../../../src/sources/read/record-json.ts'
+import { type Encodings } from '../../../src/read/print/record-json.ts'
 import { recordToJsonLine } from '../../support/one-record.ts'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import { readText } from '../../support/input.ts'
-import type { RecordContext } from '../../../src/sources/read/record-view.ts'
+import type { RecordContext } from '../../../src/read/selection/record-view.ts'
 
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 

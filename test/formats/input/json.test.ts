@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { InvalidLineError } from '../../../src/formats/input/record.ts'
-import type { Encoding } from '../../../src/sources/read/record-json.ts'
+import { InvalidLineError } from '../../../src/formats/input/record-groups.ts'
+import type { Encoding } from '../../../src/read/print/record-json.ts'
 import { type KeptRecord, readText } from '../../support/input.ts'
 
 /** The record of a line as `append --input ndjson` reads it, when it is line 12. */

@@ -10,7 +10,7 @@ import { KafkatsError } from '../../../src/base/errors.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { parquetRecords } from '../../../src/formats/input/parquet/reader.ts'
 import { openParquetFile } from '../../../src/formats/parquet/file.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { kept, readText } from '../../support/input.ts'
 
 test('a table of text has the rows that csv-parse finds', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { TextOptions } from '../../../src/formats/input/formats.ts'
+import type { TextOptions } from '../../../src/formats/input/text-formats.ts'
 import { readText } from '../../support/input.ts'
 
 /** Each record as `TIME KEY VALUE`, with `now` for one that gets the time of the import. */

@@ -2,11 +2,11 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { textRecords } from '../../../src/formats/input/formats.ts'
+import { textRecords } from '../../../src/formats/input/text-formats.ts'
 import { Input } from '../../../src/formats/input/input.ts'
 import { TableFiller } from '../../../src/formats/input/table-filler.ts'
 import type { InputRecord } from '../../../src/records/input-table.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { kept } from '../../support/input.ts'
 
 test('a note and an error come after the rows before them', () => {

@@ -9,8 +9,8 @@ import {
   OutputPath,
 } from '../../../src/formats/output/output-path.ts'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
-import { Inputs } from '../../../src/sources/locate/inputs.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { Inputs } from '../../../src/sources/locate/destinations/inputs.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const FORCE = { force: true }

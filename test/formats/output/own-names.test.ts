@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { isLogFile } from '../../../src/formats/output/log-files.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const SRC = fileURLToPath(new URL('../../../src', import.meta.url))
 const NAMES = join('storage', 'files', 'names.ts')

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster } from '../../../src/client/cluster.ts'
+import { Cluster } from '../../../src/kafka/client/cluster.ts'
 import { errorName } from '../../../src/base/error-codes.ts'
 import { BrokerUnreachableError } from '../../../src/base/errors.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../src/protocol/messages/alter-partition-reassignments-request.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../src/protocol/messages/alter-partition-reassignments-response.ts'
-import { DELETE_TOPICS_REQUEST } from '../../../src/protocol/messages/delete-topics-request.ts'
-import { DELETE_TOPICS_RESPONSE } from '../../../src/protocol/messages/delete-topics-response.ts'
-import { ELECT_LEADERS_REQUEST } from '../../../src/protocol/messages/elect-leaders-request.ts'
-import { ELECT_LEADERS_RESPONSE } from '../../../src/protocol/messages/elect-leaders-response.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../src/kafka/protocol/messages/alter-partition-reassignments-request.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../src/kafka/protocol/messages/alter-partition-reassignments-response.ts'
+import { DELETE_TOPICS_REQUEST } from '../../../src/kafka/protocol/messages/delete-topics-request.ts'
+import { DELETE_TOPICS_RESPONSE } from '../../../src/kafka/protocol/messages/delete-topics-response.ts'
+import { ELECT_LEADERS_REQUEST } from '../../../src/kafka/protocol/messages/elect-leaders-request.ts'
+import { ELECT_LEADERS_RESPONSE } from '../../../src/kafka/protocol/messages/elect-leaders-response.ts'
 
 /** What an administrator asks any of the brokers for. */
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
 import { play, verifyDirs } from './play.ts'
 import { Stage } from './stage.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** A broker of Kafka and one of kafkats fail under load; `npm run test:cluster` does more of it with more of them. */
 let stage: Stage

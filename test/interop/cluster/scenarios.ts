@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { partitionStatesOf } from '../../../src/server/cluster-broker/metadata.ts'
+import { partitionStatesOf } from '../../../src/server/cluster-broker/observed-metadata.ts'
 import { deleteTopic, electPreferred, reassign } from './admin.ts'
 import type { Broker, Program } from './broker.ts'
 import { LIBFAKETIME } from './clock.ts'

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Controller } from '../../../src/server/controller/controller.ts'
-import { CONTROLLER_ID } from '../../../src/server/controller/metadata-log.ts'
+import { CONTROLLER_ID } from '../../../src/server/controller/controller-log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import {
   type ClusterImage,
   ObservedMetadata,
   partitionStatesOf,
-} from '../../../src/server/cluster-broker/metadata.ts'
+} from '../../../src/server/cluster-broker/observed-metadata.ts'
 import { type ClusterNode, KafkaCluster } from '../../support/kafka/cluster.ts'
 import { Broker, type Program } from './broker.ts'
 import { Network } from '../../support/kafka/network.ts'

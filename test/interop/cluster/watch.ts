@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseHostPort } from '../../../src/base/text/host-port.ts'
-import { LIST_OFFSETS } from '../../../src/client/exchanges.ts'
-import { NodeConnection } from '../../../src/client/node-connection.ts'
+import { LIST_OFFSETS } from '../../../src/kafka/client/exchanges.ts'
+import { NodeConnection } from '../../../src/kafka/client/node-connection.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import {
   type ClusterImage,
   type ObservedMetadata,
   partitionStatesOf,
-} from '../../../src/server/cluster-broker/metadata.ts'
+} from '../../../src/server/cluster-broker/observed-metadata.ts'
 import type { Broker } from './broker.ts'
 
 const POLL_MS = 300

@@ -8,7 +8,7 @@ import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** The clock of both; the oracle's is fixed at it. */
 const NOW = 1767225600000

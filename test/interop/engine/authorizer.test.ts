@@ -6,7 +6,7 @@ import {
   OPERATIONS,
   type Resource,
   RESOURCES,
-} from '../../../src/internal-topics/metadata/access-control-list.ts'
+} from '../../../src/kafka/internal-topics/metadata/access-control-list.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'

@@ -8,7 +8,7 @@ import {
 } from '../../support/kafka/broker-states.ts'
 import { nodeSettings } from '../../support/kafka/node-settings.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /**
  * What test/support/kafka/broker-states.ts says of a log directory is what a real Kafka does with it: whole brokers, started one after

@@ -1,14 +1,14 @@
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
 import {
   ELR_FEATURE,
   levelOfRelease,
   METADATA_VERSION_FEATURE,
-} from '../../../src/internal-topics/metadata/releases.ts'
-import { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
-import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
-import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
+} from '../../../src/kafka/internal-topics/metadata/releases.ts'
+import { MetadataState } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
+import { writeMetadataRecord } from '../../../src/kafka/protocol/metadata-record.ts'
+import type { MetadataRecord } from '../../../src/kafka/protocol/messages/metadata-records.ts'
 import { metadataLines, orderedMetadata } from '../../support/metadata-lines.ts'
 import { JUDGE_VERSION, KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
 

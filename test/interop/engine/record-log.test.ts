@@ -1,7 +1,7 @@
 import { cpSync, readdirSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
-import { logFiles, newDir, opened } from '../../operations/record-log/opened.ts'
+import { logFiles, newDir, opened } from '../../open-log/opened.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 
 const NOW = 1_700_000_000_000

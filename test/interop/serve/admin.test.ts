@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { classPath, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 // The tools that ship with Kafka, step by step the same against Kafka's broker and kafkats: what they print is the same.
 // A topic's ids, addresses, directories and sizes of disks are not, and are masked.

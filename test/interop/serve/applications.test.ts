@@ -8,7 +8,7 @@ import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { committedIn, type CommittedRecord } from '../../support/committed.ts'
 import { freePort } from '../../support/kafka/free-port.ts'
 import { applicationsPath } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 /** Kafka Streams, Kafka Connect and Flink with exactly-once, killed in the middle of their work. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { CLIENTS } from '../clients/index.ts'
 import type { MatrixClient, MatrixRecord, Member, ReadRecord } from '../clients/matrix-client.ts'
 

@@ -8,7 +8,7 @@ import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { compiledFor } from '../../support/kafka/compiled.ts'
 import { javaOptions } from '../../support/kafka/node.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /**
  * Clients and tools of several releases, each with the same 170 calls to a real Kafka and to kafkats. `CLIENT_RELEASES=3.7.0` names others.

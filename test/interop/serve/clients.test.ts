@@ -7,7 +7,7 @@ import ReadCommand from '../../../src/commands/read.ts'
 import { expectedBatches } from '../../support/expected.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { CLIENTS } from '../clients/index.ts'
 import type {
   Acks,

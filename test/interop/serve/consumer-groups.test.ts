@@ -10,7 +10,7 @@ import {
   KafkaOracle,
   type OracleAnswer,
 } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Java's consumers with `group.protocol=consumer` against kafkats, and a real Kafka that takes their groups over. */
 const PARTITIONS = 6

@@ -9,7 +9,7 @@ import { JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { shareGroupRecords } from '../../support/server/other-groups.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { expireOffsets } from '../../support/whole-steps.ts'
 
 /** A broker whose coordinators are loaded, with a topic `orders`. */

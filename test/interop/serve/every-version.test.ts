@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
-import { apiByKey } from '../../../src/protocol/api-keys.ts'
+import { apiByKey } from '../../../src/kafka/protocol/api-keys.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE } from '../../support/kafka/oracle.ts'
 import { callJson, type Json, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { EVERY_API } from '../../support/server/every-api.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same directory is asked the same. */
 

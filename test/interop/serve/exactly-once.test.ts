@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { randomNumbers } from '../../../src/operations/bench/workload.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { findCopiers } from '../clients/copiers.ts'
 import { ExactlyOnceCampaign } from './exactly-once/campaign.ts'
 

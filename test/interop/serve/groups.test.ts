@@ -10,7 +10,7 @@ import {
   KafkaOracle,
   type OracleAnswer,
 } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Groups of Java's consumers against kafkats: rebalances, commits, static members, tools, and a real Kafka afterwards. */
 const ASSIGNORS = {

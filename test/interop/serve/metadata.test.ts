@@ -5,8 +5,8 @@ import { readMetadataRecord } from '../../support/one-record.ts'
 import { diskFileSystem, Log, segmentBases } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION, KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
-import { ServedDir, type ServedTopic } from '../../support/server/served-folder.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { ServedDir, type ServedTopic } from '../../support/server/served-log-dir.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** A topic as every broker has to report it. */
 interface Told {

@@ -1,13 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/protocol/messages/describe-configs-request.ts'
-import { DESCRIBE_CONFIGS_RESPONSE } from '../../../src/protocol/messages/describe-configs-response.ts'
+import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/describe-configs-request.ts'
+import { DESCRIBE_CONFIGS_RESPONSE } from '../../../src/kafka/protocol/messages/describe-configs-response.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /**
  * Raw requests, the same to a real Kafka and to kafkats on a directory for that release. `WRITE_FIXTURES=1` records what Kafka 4.1.0

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
-import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
+import { levelOfRelease } from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
-import { ServedDir } from '../../support/server/served-folder.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { ServedDir } from '../../support/server/served-log-dir.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /**
  * Log directories that a broker of another release and kafkats take turns with. `KAFKA_RELEASES=3.3.2,3.9.1` names others.

@@ -12,7 +12,7 @@ import {
 import { parseUsers } from '../../../src/server/security/users.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { classPath } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Kafka's own console tools against a broker that asks who they are. */
 const dir = temporaryDir()

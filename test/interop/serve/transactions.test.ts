@@ -4,7 +4,7 @@ import { startBroker, type Broker, type StartOptions } from '../../../src/server
 import { Log } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION } from '../../support/kafka/oracle.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import {
   TRANSACTION_CLIENTS,

@@ -6,7 +6,7 @@ import { performance } from '../../../src/base/platform/timers.ts'
 import Append from '../../../src/commands/append.ts'
 import Import from '../../../src/commands/import.ts'
 import { BatchGrowth } from '../../../src/operations/append/batch-growth.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const KIB = 1024

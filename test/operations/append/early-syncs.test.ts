@@ -4,9 +4,9 @@ import { beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   appendToPartitionDir,
   type PartitionAppendOptions,
-} from '../../../src/operations/append/folder.ts'
+} from '../../../src/operations/append/partition-dir.ts'
 import { PartitionChooser } from '../../../src/operations/append/partition-chooser.ts'
-import { appendToLogDir } from '../../../src/operations/append/root.ts'
+import { appendToLogDir } from '../../../src/operations/append/log-dir.ts'
 import type { RecordSink } from '../../../src/operations/append/sink.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { CRC_POSITION } from '../../../src/records/layout.ts'
@@ -18,7 +18,7 @@ import {
   readLogDirState,
 } from '../../../src/storage/index.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { rowOf } from '../../support/input.ts'
 import { needLinux } from '../../support/linux.ts'
 

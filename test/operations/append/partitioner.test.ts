@@ -5,7 +5,7 @@ import PartitionOf from '../../../src/commands/partition-of.ts'
 import { partitionByHash } from '../../../src/operations/append/key-hashes.ts'
 import { partitionerOf, type Partitioner } from '../../../src/operations/append/partitioner.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { rowOf } from '../../support/input.ts'
 
 const always = (): boolean => true

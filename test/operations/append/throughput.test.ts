@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Condition } from '../../../src/base/concurrency/condition.ts'
-import { recordFeed } from '../../../src/operations/append/feed.ts'
+import { recordFeed } from '../../../src/operations/append/record-feed.ts'
 import type { RecordSink } from '../../../src/operations/append/sink.ts'
 import { ThroughputLimit } from '../../../src/operations/append/throughput.ts'
 import { valueRecords } from '../../../src/operations/append/values.ts'

@@ -6,9 +6,9 @@ import { matchLeader } from '../../../src/operations/diff/leader-match.ts'
 import { repairTarget } from '../../../src/operations/repair/target.ts'
 import { LeaderEpochs, matchingOffset } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
-import { batchesOf } from '../../support/folders/log-difference.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { flip, storedBatches } from '../../support/folders/written-replicas.ts'
+import { batchesOf } from '../../support/dirs/log-difference.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { flip, storedBatches } from '../../support/dirs/written-replicas.ts'
 import {
   type DirectoryOptions,
   endOf,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { compactPartition } from '../../../src/operations/repair/compact.ts'
+import { compactPartition } from '../../../src/operations/compact/run.ts'
 import { resolvePath, type PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { diffReplicas, type ReplicaDiff } from '../../../src/operations/diff/replica-diff.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'

@@ -15,7 +15,7 @@ import Retain from '../../../src/commands/retain.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const LOG = '00000000000000000318.log'
 

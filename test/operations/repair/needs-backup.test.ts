@@ -5,11 +5,11 @@ import Recover from '../../../src/commands/recover.ts'
 import {
   type PartitionRecoveryOptions,
   recoverPartition,
-} from '../../../src/operations/repair/recover.ts'
-import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
+} from '../../../src/operations/recover/partition.ts'
+import { reindexPartition } from '../../../src/operations/reindex/run.ts'
 import { hasWork, type RepairResult } from '../../../src/operations/repair/result.ts'
-import { truncatePartition } from '../../../src/operations/repair/truncate.ts'
-import { restoreBackup } from '../../../src/operations/repair/undo.ts'
+import { truncatePartition } from '../../../src/operations/truncate/run.ts'
+import { restoreBackup } from '../../../src/operations/repair/undo/run.ts'
 import {
   diskFileSystem,
   readSnapshotFile,
@@ -23,10 +23,10 @@ import {
 } from '../../../src/storage/producers/snapshot.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { DAMAGES, DIRS, killedDozen, POINTS } from '../../support/folders/dozen-partitions.ts'
-import { CLEAN_MARKER, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
-import { dirBytes } from '../../support/folders/repaired.ts'
-import { logsOf, NOW, nth } from '../../support/folders/written-replicas.ts'
+import { DAMAGES, DIRS, killedDozen, POINTS } from '../../support/dirs/dozen-partitions.ts'
+import { CLEAN_MARKER, filesOf, repairOptions } from '../../support/dirs/repair-disk.ts'
+import { dirBytes } from '../../support/dirs/repaired.ts'
+import { logsOf, NOW, nth } from '../../support/dirs/written-replicas.ts'
 import { needLinux } from '../../support/linux.ts'
 import { runCommand } from '../../support/run-command.ts'
 

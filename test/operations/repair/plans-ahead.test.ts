@@ -3,9 +3,12 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { basename, dirname, join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { describe, expect, test, vi } from 'vitest'
-import { repairEach, type RepairObservers } from '../../../src/operations/repair/each.ts'
-import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
-import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
+import { repairEach, type RepairObservers } from '../../../src/operations/repair/each-partition.ts'
+import {
+  type PartitionRecoveryOptions,
+  RECOVERY,
+} from '../../../src/operations/recover/partition.ts'
+import { REINDEXING } from '../../../src/operations/reindex/run.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import {
   diskFileSystem,
@@ -24,10 +27,10 @@ import {
   POINTS,
   pointsOf,
   ROOT,
-} from '../../support/folders/dozen-partitions.ts'
-import { appendRecord, durable, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { logsOf, nth } from '../../support/folders/written-replicas.ts'
+} from '../../support/dirs/dozen-partitions.ts'
+import { appendRecord, durable, filesOf, repairOptions } from '../../support/dirs/repair-disk.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { logsOf, nth } from '../../support/dirs/written-replicas.ts'
 import { partOfRow } from '../../support/part.ts'
 
 const HIGH_WATERMARKS = join(ROOT, REPLICATION_OFFSET_CHECKPOINT_NAME)

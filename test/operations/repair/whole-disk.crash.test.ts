@@ -1,13 +1,16 @@
 import { hash } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { copyEach } from '../../../src/operations/copy/each.ts'
-import { copyPartition } from '../../../src/operations/copy/partition.ts'
-import { repairEach } from '../../../src/operations/repair/each.ts'
-import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
-import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
-import { restoreBackup } from '../../../src/operations/repair/undo.ts'
-import { backupsIn } from '../../../src/sources/locate/backup-manifests.ts'
+import { copyEach } from '../../../src/operations/copy/destination-dirs.ts'
+import { copyPartition } from '../../../src/operations/copy/copy-partition.ts'
+import { repairEach } from '../../../src/operations/repair/each-partition.ts'
+import {
+  type PartitionRecoveryOptions,
+  RECOVERY,
+} from '../../../src/operations/recover/partition.ts'
+import { REINDEXING } from '../../../src/operations/reindex/run.ts'
+import { restoreBackup } from '../../../src/operations/repair/undo/run.ts'
+import { backupsIn } from '../../../src/sources/locate/partition/backup-manifests.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { removeTree } from '../../../src/storage/index.ts'
 import type { FaultFileSystem, PowerLoss } from '../../support/fault-file-system.ts'
@@ -19,11 +22,11 @@ import {
   pointsOf,
   rebooted,
   ROOT,
-} from '../../support/folders/dozen-partitions.ts'
-import { CLEAN_MARKER, repairOptions } from '../../support/folders/repair-disk.ts'
-import { logBytes, NOW } from '../../support/folders/written-replicas.ts'
+} from '../../support/dirs/dozen-partitions.ts'
+import { CLEAN_MARKER, repairOptions } from '../../support/dirs/repair-disk.ts'
+import { logBytes, NOW } from '../../support/dirs/written-replicas.ts'
 import { isTaken, SEED } from '../../support/part.ts'
-import { wholeSourcesOf } from '../../../src/sources/read/record-source.ts'
+import { wholeSourcesOf } from '../../../src/read/partition-source.ts'
 
 type Files = Record<string, string>
 type Run = (fs: FaultFileSystem) => Promise<unknown>

@@ -1,9 +1,12 @@
 import { basename, dirname } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { ConsumerImpact } from '../../../src/operations/groups/consequences.ts'
-import { repairEach } from '../../../src/operations/repair/each.ts'
-import { type PartitionRecoveryOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
-import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
+import { ConsumerImpact } from '../../../src/operations/groups/consumer-impact.ts'
+import { repairEach } from '../../../src/operations/repair/each-partition.ts'
+import {
+  type PartitionRecoveryOptions,
+  RECOVERY,
+} from '../../../src/operations/recover/partition.ts'
+import { REINDEXING } from '../../../src/operations/reindex/run.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
@@ -14,8 +17,8 @@ import {
   POINTS,
   pointsOf,
   ROOT,
-} from '../../support/folders/dozen-partitions.ts'
-import { durable, repairOptions } from '../../support/folders/repair-disk.ts'
+} from '../../support/dirs/dozen-partitions.ts'
+import { durable, repairOptions } from '../../support/dirs/repair-disk.ts'
 import { partOfRow } from '../../support/part.ts'
 
 type Kind = typeof RECOVERY

@@ -1,14 +1,14 @@
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { inspectLog } from '../../../src/sources/locate/partition-log.ts'
+import { inspectLog } from '../../../src/sources/locate/partition/inspect-log.ts'
 import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
-import { epochsOf, inspectEpochs } from '../../../src/operations/summary/epoch-ends.ts'
+import { epochsOf, inspectEpochs } from '../../../src/operations/summary/epochs.ts'
 import { inspectToEnd } from '../../../src/operations/summary/inspect.ts'
 import { offsetsOfLog } from '../../../src/operations/summary/offsets.ts'
 import { diskFileSystem, type Log, MAX_TIMESTAMP } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
-import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
+import { asRunning, sizedLog } from '../../support/dirs/sized-log.ts'
 
 const FIRST = '00000000000000000000'
 const TIME = 1_700_000_000_000n

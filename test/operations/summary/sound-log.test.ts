@@ -9,7 +9,7 @@ import { inspectToEnd } from '../../../src/operations/summary/inspect.ts'
 import { inspectOffsets, offsetsOfLog } from '../../../src/operations/summary/offsets.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { sizedLog } from '../../support/folders/sized-log.ts'
+import { sizedLog } from '../../support/dirs/sized-log.ts'
 import { partOfRow } from '../../support/part.ts'
 
 const partitionsAt = (path: string) => new Source(diskFileSystem, [path]).partitions()

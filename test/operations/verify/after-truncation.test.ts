@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** More than a day after the last record of the fixture. */

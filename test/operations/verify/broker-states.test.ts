@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BROKER_STATES, makeLogDir } from '../../support/kafka/broker-states.ts'
 import { part } from '../../support/part.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 /** What is expected is what a real broker did: test/interop/engine/broker-starts.test.ts. */

@@ -3,10 +3,10 @@ import { cpSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { findingsText } from '../../../src/render/findings-text.ts'
+import { findingsText } from '../../../src/render/verify-text.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 import { needLinux } from '../../support/linux.ts'
 

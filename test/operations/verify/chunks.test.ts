@@ -13,7 +13,7 @@ import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
 import { part } from '../../support/part.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')

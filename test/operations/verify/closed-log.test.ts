@@ -9,7 +9,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { retainPartition } from '../../../src/operations/repair/retain.ts'
+import { retainPartition } from '../../../src/operations/retain/partition.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
@@ -17,7 +17,7 @@ import {
   readOffsetCheckpoint,
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
-import { partOfLogDir } from '../../support/folders/part-of-root.ts'
+import { partOfLogDir } from '../../support/dirs/partial-log-dir.ts'
 import { verified } from '../../support/verified.ts'
 
 const FIRST = '00000000000000000000'

@@ -8,11 +8,11 @@ import {
   type Log,
   offsetInFileName,
 } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { watchDisk } from '../../support/folders/watched-disk.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { watchDisk } from '../../support/dirs/watched-disk.ts'
 import { served } from '../../support/server/served.ts'
 import { verified } from '../../support/verified.ts'
-import { killedCopy, newDir, numbered, opened } from '../record-log/opened.ts'
+import { killedCopy, newDir, numbered, opened } from '../../open-log/opened.ts'
 
 /** Each segment holds two batches of one record. */
 const SMALL = { 'segment.bytes': 150, 'segment.index.bytes': 240 }

@@ -4,11 +4,11 @@ import { expect, test } from 'vitest'
 import Diff from '../../../src/commands/diff.ts'
 import Recover from '../../../src/commands/recover.ts'
 import { verify } from '../../../src/operations/index.ts'
-import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { threeNodes } from '../../support/dirs/three-nodes.ts'
 import { partOfRow } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
-import { writable } from '../../support/folders/writable.ts'
+import { writable } from '../../support/dirs/writable.ts'
 
 function disksWithout(...names: string[]): string {
   const disks = threeNodes()

@@ -5,7 +5,7 @@ import type { Finding } from '../../../src/sources/finding.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 /**

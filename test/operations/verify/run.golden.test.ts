@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest'
 import type { Finding } from '../../../src/sources/finding.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../support/fixtures.ts'
 import { expectedBatches } from '../../support/expected.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
 const grave = (findings: readonly Finding[]): Finding[] =>

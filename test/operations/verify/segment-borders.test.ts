@@ -2,8 +2,8 @@ import { basename } from 'node:path'
 import { expect, test } from 'vitest'
 import { logFileName } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { closedDisk, DIR } from '../../support/folders/repair-disk.ts'
-import { logsOf, nth, removeSegment } from '../../support/folders/written-replicas.ts'
+import { closedDisk, DIR } from '../../support/dirs/repair-disk.ts'
+import { logsOf, nth, removeSegment } from '../../support/dirs/written-replicas.ts'
 import { verified } from '../../support/verified.ts'
 
 function codesOf(fileSystem: FaultFileSystem): string[] {

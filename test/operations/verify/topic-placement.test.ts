@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import Info from '../../../src/commands/info.ts'
 import { verify } from '../../../src/operations/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { unpackedFixture } from '../../support/folders/unpacked.ts'
+import { unpackedFixture } from '../../support/dirs/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 async function errorsOf(paths: string[], options: object): Promise<string[]> {

@@ -6,8 +6,8 @@ import {
   respondingWhenReplicated,
   groupIdsOf,
 } from '../../../src/server/cluster-broker/coordinator-responses.ts'
-import { APIS } from '../../../src/protocol/api-keys.ts'
-import type { ProtocolReader } from '../../../src/protocol/reader.ts'
+import { APIS } from '../../../src/kafka/protocol/api-keys.ts'
+import type { ProtocolReader } from '../../../src/kafka/protocol/reader.ts'
 import type { BrokerServices } from '../../../src/server/services.ts'
 import type { ApiHandler } from '../../../src/server/network/api-handler.ts'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
-import { ObservedMetadata } from '../../../src/server/cluster-broker/metadata.ts'
+import { ObservedMetadata } from '../../../src/server/cluster-broker/observed-metadata.ts'
 import {
   diskFileSystem,
   LogDirectories,
@@ -10,7 +10,7 @@ import {
   META_PROPERTIES_NAME as META,
   readMetaProperties,
 } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { FAST, NODE, started, startedAlone } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { PartitionState } from '../../../src/internal-topics/metadata/partition-state.ts'
+import type { PartitionState } from '../../../src/kafka/internal-topics/metadata/partition-state.ts'
 import { LeaderPartition } from '../../../src/server/cluster-broker/leader-partition.ts'
 
 const LEADER = 1

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import type { Brokers } from '../../../src/client/cluster.ts'
-import { PartitionCopy } from '../../../src/client/replica-fetcher/partition-copy.ts'
+import type { Brokers } from '../../../src/kafka/client/cluster.ts'
+import { PartitionCopy } from '../../../src/kafka/client/replica-fetcher/partition-copy.ts'
 import { BrokerUnreachableError } from '../../../src/base/errors.ts'
 import { ReplicaFetcherManager } from '../../../src/server/cluster-broker/replica-fetcher-manager.ts'
-import type { FetchRequest } from '../../../src/protocol/messages/fetch-request.ts'
+import type { FetchRequest } from '../../../src/kafka/protocol/messages/fetch-request.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** A leader that answers no fetch. Its connections end when they are closed, or with `fail`. */
 class SilentLeader implements Brokers {

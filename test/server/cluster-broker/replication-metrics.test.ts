@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { NO_BYTES } from '../../../src/protocol/reader.ts'
+import { NO_BYTES } from '../../../src/kafka/protocol/reader.ts'
 import { fakeController } from '../../support/kafka/fake-controller.ts'
 import { followerOf, recordAt, started } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { messageOf } from '../../../src/base/platform/system-errors.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { NODE, started, startedAlone } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'

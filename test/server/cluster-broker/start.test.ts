@@ -4,15 +4,15 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { Cluster } from '../../../src/client/cluster.ts'
+import { Cluster } from '../../../src/kafka/client/cluster.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { StorageIoError } from '../../../src/base/errors.ts'
-import { DELETE_RECORDS_REQUEST } from '../../../src/protocol/messages/delete-records-request.ts'
-import { DELETE_RECORDS_RESPONSE } from '../../../src/protocol/messages/delete-records-response.ts'
-import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
-import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/protocol/messages/describe-topic-partitions-response.ts'
-import { WRITE_TXN_MARKERS_REQUEST } from '../../../src/protocol/messages/write-txn-markers-request.ts'
-import { WRITE_TXN_MARKERS_RESPONSE } from '../../../src/protocol/messages/write-txn-markers-response.ts'
+import { DELETE_RECORDS_REQUEST } from '../../../src/kafka/protocol/messages/delete-records-request.ts'
+import { DELETE_RECORDS_RESPONSE } from '../../../src/kafka/protocol/messages/delete-records-response.ts'
+import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/kafka/protocol/messages/describe-topic-partitions-request.ts'
+import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/kafka/protocol/messages/describe-topic-partitions-response.ts'
+import { WRITE_TXN_MARKERS_REQUEST } from '../../../src/kafka/protocol/messages/write-txn-markers-request.ts'
+import { WRITE_TXN_MARKERS_RESPONSE } from '../../../src/kafka/protocol/messages/write-txn-markers-response.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
@@ -22,7 +22,7 @@ import {
 import type { Broker } from '../../../src/server/broker.ts'
 import type { TransactionCoordinator } from '../../../src/server/transactions/coordinator.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { fakeController } from '../../support/kafka/fake-controller.ts'
 import {
   clientOf,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
 import { BROKER_ALTERATIONS } from '../../support/kafka/broker-alterations.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { clientQuotaFault } from '../../../src/server/metadata/client-quota-rules.ts'
-import { dirState } from '../../support/folders/state.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { dirState } from '../../support/dirs/state.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 

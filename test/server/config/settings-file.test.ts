@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { expect, it } from 'vitest'
 import { withServerProperties } from '../../../src/server/config/settings-file.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { needLinux } from '../../support/linux.ts'
 

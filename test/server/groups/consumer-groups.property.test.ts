@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { Assignment } from '../../../src/assignors/assignment.ts'
+import type { Assignment } from '../../../src/kafka/assignors/assignment.ts'
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import {
   readGroupRecord,
   type CoordinatorRecord,
-} from '../../../src/protocol/coordinator-record.ts'
+} from '../../../src/kafka/protocol/coordinator-record.ts'
 import type { HeartbeatRequest } from '../../../src/server/groups/consumer/membership.ts'
 import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { FIXTURES } from '../../support/fixtures.ts'

@@ -1,53 +1,53 @@
 import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { APIS } from '../../../src/protocol/api-keys.ts'
+import { APIS } from '../../../src/kafka/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import type { MessageShape } from '../../../src/protocol/message-shape.ts'
-import { DELETE_GROUPS_REQUEST } from '../../../src/protocol/messages/delete-groups-request.ts'
-import { DELETE_GROUPS_RESPONSE } from '../../../src/protocol/messages/delete-groups-response.ts'
-import { DESCRIBE_GROUPS_REQUEST } from '../../../src/protocol/messages/describe-groups-request.ts'
-import { DESCRIBE_GROUPS_RESPONSE } from '../../../src/protocol/messages/describe-groups-response.ts'
-import { FIND_COORDINATOR_REQUEST } from '../../../src/protocol/messages/find-coordinator-request.ts'
-import { FIND_COORDINATOR_RESPONSE } from '../../../src/protocol/messages/find-coordinator-response.ts'
-import { HEARTBEAT_REQUEST } from '../../../src/protocol/messages/heartbeat-request.ts'
-import { HEARTBEAT_RESPONSE } from '../../../src/protocol/messages/heartbeat-response.ts'
+import type { MessageShape } from '../../../src/kafka/protocol/message-shape.ts'
+import { DELETE_GROUPS_REQUEST } from '../../../src/kafka/protocol/messages/delete-groups-request.ts'
+import { DELETE_GROUPS_RESPONSE } from '../../../src/kafka/protocol/messages/delete-groups-response.ts'
+import { DESCRIBE_GROUPS_REQUEST } from '../../../src/kafka/protocol/messages/describe-groups-request.ts'
+import { DESCRIBE_GROUPS_RESPONSE } from '../../../src/kafka/protocol/messages/describe-groups-response.ts'
+import { FIND_COORDINATOR_REQUEST } from '../../../src/kafka/protocol/messages/find-coordinator-request.ts'
+import { FIND_COORDINATOR_RESPONSE } from '../../../src/kafka/protocol/messages/find-coordinator-response.ts'
+import { HEARTBEAT_REQUEST } from '../../../src/kafka/protocol/messages/heartbeat-request.ts'
+import { HEARTBEAT_RESPONSE } from '../../../src/kafka/protocol/messages/heartbeat-response.ts'
 import {
   JOIN_GROUP_REQUEST,
   type JoinGroupRequest,
-} from '../../../src/protocol/messages/join-group-request.ts'
+} from '../../../src/kafka/protocol/messages/join-group-request.ts'
 import {
   JOIN_GROUP_RESPONSE,
   type JoinGroupResponse,
-} from '../../../src/protocol/messages/join-group-response.ts'
-import { LEAVE_GROUP_REQUEST } from '../../../src/protocol/messages/leave-group-request.ts'
-import { LEAVE_GROUP_RESPONSE } from '../../../src/protocol/messages/leave-group-response.ts'
-import { LIST_GROUPS_REQUEST } from '../../../src/protocol/messages/list-groups-request.ts'
-import { LIST_GROUPS_RESPONSE } from '../../../src/protocol/messages/list-groups-response.ts'
-import { OFFSET_COMMIT_REQUEST } from '../../../src/protocol/messages/offset-commit-request.ts'
-import { OFFSET_COMMIT_RESPONSE } from '../../../src/protocol/messages/offset-commit-response.ts'
-import { OFFSET_DELETE_REQUEST } from '../../../src/protocol/messages/offset-delete-request.ts'
-import { OFFSET_DELETE_RESPONSE } from '../../../src/protocol/messages/offset-delete-response.ts'
+} from '../../../src/kafka/protocol/messages/join-group-response.ts'
+import { LEAVE_GROUP_REQUEST } from '../../../src/kafka/protocol/messages/leave-group-request.ts'
+import { LEAVE_GROUP_RESPONSE } from '../../../src/kafka/protocol/messages/leave-group-response.ts'
+import { LIST_GROUPS_REQUEST } from '../../../src/kafka/protocol/messages/list-groups-request.ts'
+import { LIST_GROUPS_RESPONSE } from '../../../src/kafka/protocol/messages/list-groups-response.ts'
+import { OFFSET_COMMIT_REQUEST } from '../../../src/kafka/protocol/messages/offset-commit-request.ts'
+import { OFFSET_COMMIT_RESPONSE } from '../../../src/kafka/protocol/messages/offset-commit-response.ts'
+import { OFFSET_DELETE_REQUEST } from '../../../src/kafka/protocol/messages/offset-delete-request.ts'
+import { OFFSET_DELETE_RESPONSE } from '../../../src/kafka/protocol/messages/offset-delete-response.ts'
 import {
   OFFSET_FETCH_REQUEST,
   type OffsetFetchRequest,
-} from '../../../src/protocol/messages/offset-fetch-request.ts'
+} from '../../../src/kafka/protocol/messages/offset-fetch-request.ts'
 import {
   OFFSET_FETCH_RESPONSE,
   type OffsetFetchResponse,
-} from '../../../src/protocol/messages/offset-fetch-response.ts'
-import { SYNC_GROUP_REQUEST } from '../../../src/protocol/messages/sync-group-request.ts'
+} from '../../../src/kafka/protocol/messages/offset-fetch-response.ts'
+import { SYNC_GROUP_REQUEST } from '../../../src/kafka/protocol/messages/sync-group-request.ts'
 import {
   SYNC_GROUP_RESPONSE,
   type SyncGroupResponse,
-} from '../../../src/protocol/messages/sync-group-response.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+} from '../../../src/kafka/protocol/messages/sync-group-response.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { deleteTopic } from '../../support/whole-steps.ts'
 
 const opened: (() => Promise<void> | void)[] = []

@@ -1,6 +1,9 @@
 import { afterEach, expect, it } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import { readGroupRecord, writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
+import {
+  readGroupRecord,
+  writeGroupRecord,
+} from '../../../src/kafka/protocol/coordinator-record.ts'
 import { Log } from '../../../src/storage/index.ts'
 import {
   committedOffset,
@@ -10,13 +13,16 @@ import {
 } from '../../../src/server/groups/records.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
-import type { CoordinatorRecord } from '../../../src/protocol/coordinator-record.ts'
+import type { CoordinatorRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { emptyImage, withTopic } from '../../../src/server/metadata/apply-change.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import { offsetRecord, offsetTombstone } from '../../../src/internal-topics/groups/offset-record.ts'
+import {
+  offsetRecord,
+  offsetTombstone,
+} from '../../../src/kafka/internal-topics/groups/offset-record.ts'
 
 const MAGIC_POSITION = 16
 

@@ -1,16 +1,16 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { readGroupRecord } from '../../../src/protocol/coordinator-record.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
+import { readGroupRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
+import { levelOfRelease } from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { committedOffset } from '../../../src/server/groups/records.ts'
 import {
   OffsetStore,
   type CommittedOffset,
   type OffsetKey,
   type OffsetTransaction,
-} from '../../../src/internal-topics/groups/offset-store.ts'
-import { offsetRecord } from '../../../src/internal-topics/groups/offset-record.ts'
+} from '../../../src/kafka/internal-topics/groups/offset-store.ts'
+import { offsetRecord } from '../../../src/kafka/internal-topics/groups/offset-record.ts'
 
 const offsetOf = fc.record({
   offset: fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }),

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { NOTHING_ASSIGNED } from '../../../src/assignors/assignment.ts'
-import { assignUniformlyInSteps } from '../../../src/assignors/uniform.ts'
+import { NOTHING_ASSIGNED } from '../../../src/kafka/assignors/assignment.ts'
+import { assignUniformlyInSteps } from '../../../src/kafka/assignors/uniform.ts'
 import { hashSetOrder, javaIntegerHash } from '../../../src/base/collections/java-order.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { newMember } from '../../../src/server/groups/consumer/member.ts'

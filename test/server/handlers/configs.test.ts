@@ -1,22 +1,22 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it, vi } from 'vitest'
-import type { Message } from '../../../src/protocol/message.ts'
-import { ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/alter-configs-request.ts'
-import { ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/alter-configs-response.ts'
-import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/protocol/messages/describe-configs-request.ts'
+import type { Message } from '../../../src/kafka/protocol/message.ts'
+import { ALTER_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/alter-configs-request.ts'
+import { ALTER_CONFIGS_RESPONSE } from '../../../src/kafka/protocol/messages/alter-configs-response.ts'
+import { DESCRIBE_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/describe-configs-request.ts'
 import {
   DESCRIBE_CONFIGS_RESPONSE,
   type DescribeConfigsResourceResult,
-} from '../../../src/protocol/messages/describe-configs-response.ts'
-import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/incremental-alter-configs-response.ts'
-import { LIST_CONFIG_RESOURCES_REQUEST } from '../../../src/protocol/messages/list-config-resources-request.ts'
-import { LIST_CONFIG_RESOURCES_RESPONSE } from '../../../src/protocol/messages/list-config-resources-response.ts'
+} from '../../../src/kafka/protocol/messages/describe-configs-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/kafka/protocol/messages/incremental-alter-configs-response.ts'
+import { LIST_CONFIG_RESOURCES_REQUEST } from '../../../src/kafka/protocol/messages/list-config-resources-request.ts'
+import { LIST_CONFIG_RESOURCES_RESPONSE } from '../../../src/kafka/protocol/messages/list-config-resources-response.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
 const ALTER = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { Broker } from '../../../src/server/broker.ts'
-import { DESCRIBE_QUORUM_REQUEST } from '../../../src/protocol/messages/describe-quorum-request.ts'
-import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/protocol/messages/describe-quorum-response.ts'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
+import { DESCRIBE_QUORUM_REQUEST } from '../../../src/kafka/protocol/messages/describe-quorum-request.ts'
+import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/kafka/protocol/messages/describe-quorum-response.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
 import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { InvalidArgumentError } from '../../../src/base/errors.ts'
-import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../src/protocol/messages/alter-client-quotas-request.ts'
-import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../src/protocol/messages/alter-client-quotas-response.ts'
+import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../src/kafka/protocol/messages/alter-client-quotas-request.ts'
+import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../src/kafka/protocol/messages/alter-client-quotas-response.ts'
 
 const answers = JSON.parse(readFileSync(ADMIN_ANSWERS, 'utf8')) as Record<string, unknown>
 const logDir = temporaryDir()

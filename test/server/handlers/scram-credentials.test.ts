@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../src/protocol/messages/alter-user-scram-credentials-request.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../src/protocol/messages/alter-user-scram-credentials-response.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../src/kafka/protocol/messages/alter-user-scram-credentials-request.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../src/kafka/protocol/messages/alter-user-scram-credentials-response.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 

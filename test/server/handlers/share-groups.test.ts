@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
-import { apiByKey } from '../../../src/protocol/api-keys.ts'
+import { levelOfRelease } from '../../../src/kafka/internal-topics/metadata/releases.ts'
+import { apiByKey } from '../../../src/kafka/protocol/api-keys.ts'
 import {
   type CoordinatorRecord,
   writeGroupRecord,
-} from '../../../src/protocol/coordinator-record.ts'
+} from '../../../src/kafka/protocol/coordinator-record.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { JOINING } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'

@@ -4,30 +4,30 @@ import { describe, expect, it } from 'vitest'
 import {
   CREATE_PARTITIONS_REQUEST,
   type CreatePartitionsTopic,
-} from '../../../src/protocol/messages/create-partitions-request.ts'
+} from '../../../src/kafka/protocol/messages/create-partitions-request.ts'
 import {
   CREATE_PARTITIONS_RESPONSE,
   type CreatePartitionsTopicResult,
-} from '../../../src/protocol/messages/create-partitions-response.ts'
+} from '../../../src/kafka/protocol/messages/create-partitions-response.ts'
 import {
   CREATE_TOPICS_REQUEST,
   type CreatableTopic,
-} from '../../../src/protocol/messages/create-topics-request.ts'
+} from '../../../src/kafka/protocol/messages/create-topics-request.ts'
 import {
   CREATE_TOPICS_RESPONSE,
   type CreatableTopicResult,
-} from '../../../src/protocol/messages/create-topics-response.ts'
-import { DELETE_TOPICS_REQUEST } from '../../../src/protocol/messages/delete-topics-request.ts'
+} from '../../../src/kafka/protocol/messages/create-topics-response.ts'
+import { DELETE_TOPICS_REQUEST } from '../../../src/kafka/protocol/messages/delete-topics-request.ts'
 import {
   DELETE_TOPICS_RESPONSE,
   type DeletableTopicResult,
-} from '../../../src/protocol/messages/delete-topics-response.ts'
-import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
-import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/protocol/messages/describe-topic-partitions-response.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+} from '../../../src/kafka/protocol/messages/delete-topics-response.ts'
+import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/kafka/protocol/messages/describe-topic-partitions-request.ts'
+import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/kafka/protocol/messages/describe-topic-partitions-response.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 const DELETE = { request: DELETE_TOPICS_REQUEST, response: DELETE_TOPICS_RESPONSE }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import type { FetchResponse } from '../../../src/protocol/messages/fetch-response.ts'
-import type { MetadataResponse } from '../../../src/protocol/messages/metadata-response.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import type { FetchResponse } from '../../../src/kafka/protocol/messages/fetch-response.ts'
+import type { MetadataResponse } from '../../../src/kafka/protocol/messages/metadata-response.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { failNext } from '../../../src/server/index.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
 import {

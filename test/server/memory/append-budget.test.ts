@@ -2,7 +2,10 @@ import { expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { AppendBudget } from '../../../src/server/memory/append-budget.ts'
-import type { PreparationParams, PreparedAppend } from '../../../src/storage/append/prepared.ts'
+import type {
+  PreparationParams,
+  PreparedAppend,
+} from '../../../src/storage/append/prepared-append.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
+import type { MetadataChange } from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { applyChange, MapCopies, emptyImage } from '../../../src/server/metadata/apply-change.ts'
 
 const quotaOf = (clientId: string): MetadataChange => ({

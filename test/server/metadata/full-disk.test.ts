@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
-import { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
+import { MetadataState } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 

@@ -3,9 +3,12 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { applyChange } from '../../../src/server/metadata/apply-change.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { writeSnapshot } from '../../../src/server/metadata/write-snapshot.ts'
-import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
-import { snapshotsIn } from '../../../src/internal-topics/metadata/snapshot-files.ts'
-import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
+import { readMetadataLog } from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
+import { snapshotsIn } from '../../../src/kafka/internal-topics/metadata/snapshot-files.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+} from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'
 import { isTaken } from '../../support/part.ts'

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { changeFor, draws, plainImage } from '../../support/server/metadata-changes.ts'
 

@@ -16,15 +16,15 @@ import { Broker } from '../../../src/server/broker.ts'
 import {
   metadataBatch,
   snapshotBytes,
-} from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+} from '../../../src/kafka/internal-topics/metadata/kraft-control.ts'
+import { readMetadataLog } from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { diskFileSystem, Log, OverlayFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const LEVEL = 27
 const NONE = new Map<string, string>()

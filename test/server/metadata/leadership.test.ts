@@ -2,18 +2,24 @@ import { appendFileSync, cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
-import { metadataBatch } from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
-import { ELR_FEATURE, levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
+import type { MetadataChange } from '../../../src/kafka/internal-topics/metadata/image.ts'
+import { metadataBatch } from '../../../src/kafka/internal-topics/metadata/kraft-control.ts'
+import {
+  METADATA_DIR_NAME,
+  readMetadataLog,
+} from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
+import {
+  ELR_FEATURE,
+  levelOfRelease,
+} from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { Broker } from '../../../src/server/broker.ts'
 import { registrationChange } from '../../../src/server/metadata/change-records.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { readMetadataRecord } from '../../support/one-record.ts'
 
 const TOPIC_ID = randomUuid()

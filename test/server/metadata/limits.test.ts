@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
+import type { MetadataChange } from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { checkMetadataLimits } from '../../../src/server/metadata/limits.ts'
 import { served } from '../../support/server/served.ts'

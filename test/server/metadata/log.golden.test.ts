@@ -2,28 +2,28 @@ import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { writeMetadataRecord } from '../../../src/kafka/protocol/metadata-record.ts'
 import { readMetadataRecord } from '../../support/one-record.ts'
 import { diskFileSystem, writeMetaProperties } from '../../../src/storage/index.ts'
 import {
   bootstrapAt,
   readBootstrap,
   writeBootstrap,
-} from '../../../src/internal-topics/metadata/bootstrap.ts'
+} from '../../../src/kafka/internal-topics/metadata/bootstrap.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import {
   leaderChangeBatch,
   metadataBatch,
   snapshotBytes,
-} from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
+} from '../../../src/kafka/internal-topics/metadata/kraft-control.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
 import {
   readQuorumState,
   writeQuorumState,
-} from '../../../src/internal-topics/metadata/quorum-state.ts'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
+} from '../../../src/kafka/internal-topics/metadata/quorum-state.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const LEVEL = 27

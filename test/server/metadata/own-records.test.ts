@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
-import { NEWEST_LEVEL, RECORD_LEVELS } from '../../../src/internal-topics/metadata/releases.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
+import {
+  NEWEST_LEVEL,
+  RECORD_LEVELS,
+} from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { encodeOwnRecords, topicRecords } from '../../../src/server/metadata/change-records.ts'
 
 const LEVELS = [RECORD_LEVELS.directories - 1, RECORD_LEVELS.directories, NEWEST_LEVEL]

@@ -2,16 +2,19 @@ import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { bootstrapAt, readBootstrap } from '../../../src/internal-topics/metadata/bootstrap.ts'
-import { planMetadata } from '../../../src/server/metadata/plan.ts'
+import {
+  bootstrapAt,
+  readBootstrap,
+} from '../../../src/kafka/internal-topics/metadata/bootstrap.ts'
+import { planMetadata } from '../../../src/server/metadata/metadata-plan.ts'
 import {
   featuresAt,
   levelOfRelease,
   NEWEST_LEVEL,
-} from '../../../src/internal-topics/metadata/releases.ts'
+} from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 describe('levelOfRelease', () => {
   it.each([

@@ -2,8 +2,8 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
-import { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
+import type { MetadataChange } from '../../../src/kafka/internal-topics/metadata/image.ts'
+import { MetadataState } from '../../../src/kafka/internal-topics/metadata/metadata-state.ts'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import {
@@ -13,10 +13,10 @@ import {
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
-import { HeldSyncs } from '../../storage/flush/held-syncs.ts'
+import { HeldSyncs } from '../../storage/flush/manual-syncs.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const ROOT = '/data'
 const LOCK = { owner: { pid: 1, host: 'test', startTime: '0' }, isAlive: () => false }

@@ -2,10 +2,13 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
-import { METADATA_DIR_NAME, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
-import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
-import { NEWEST_LEVEL } from '../../../src/internal-topics/metadata/releases.ts'
-import { snapshotsIn } from '../../../src/internal-topics/metadata/snapshot-files.ts'
+import {
+  METADATA_DIR_NAME,
+  readMetadataLog,
+} from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
+import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
+import { NEWEST_LEVEL } from '../../../src/kafka/internal-topics/metadata/releases.ts'
+import { snapshotsIn } from '../../../src/kafka/internal-topics/metadata/snapshot-files.ts'
 import { Broker } from '../../../src/server/broker.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
@@ -17,7 +20,7 @@ import { diskFileSystem, type OpenFile, segmentBases } from '../../../src/storag
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { metadataLines } from '../../support/metadata-lines.ts'
 import { changeFor, draws, plainImage } from '../../support/server/metadata-changes.ts'
 import { verified } from '../../support/verified.ts'

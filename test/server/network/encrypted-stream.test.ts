@@ -9,7 +9,7 @@ import { Handshakes } from '../../../src/server/network/tls/handshakes.ts'
 import { HelloSizes } from '../../../src/server/network/tls/hellos.ts'
 import { PieceCutter } from '../../../src/server/network/tls/pieces.ts'
 import { TIME_SLICE_MS, SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import {
   answerOf,

@@ -13,7 +13,7 @@ import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const MIB = 1_048_576

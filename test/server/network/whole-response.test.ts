@@ -7,7 +7,7 @@ import { afterEach, expect, it } from 'vitest'
 import { writeWhole } from '../../../src/server/network/whole-response.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { runs } from '../../support/part.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const MIB = 1024 * 1024
 const CONTENT = Buffer.from(Uint32Array.from({ length: MIB / 2 }, (_, i) => i * 2654435761).buffer)

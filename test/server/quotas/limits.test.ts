@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type ClientQuota, quotaKey } from '../../../src/internal-topics/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { QuotaLimits } from '../../../src/server/quotas/limits.ts'
 
 const NAME = 'producer_byte_rate'

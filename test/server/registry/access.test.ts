@@ -11,7 +11,7 @@ import {
 import { expect, it } from 'vitest'
 import { scramVerifier } from '../../../src/server/security/scram.ts'
 import { Users } from '../../../src/server/security/users.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { served } from '../../support/server/served.ts'
 

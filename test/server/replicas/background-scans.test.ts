@@ -6,7 +6,7 @@ import { Log, type LogOptions } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { BatchScanner } from '../../../src/storage/segments/batch-scanner.ts'
 import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 function append(log: Log, count: number, valueBytes: number): void {
   for (let i = 0; i < count; i++) {

@@ -9,7 +9,7 @@ import { LogFile } from '../../../src/storage/segments/log-file.ts'
 import { BYTES_PER_STEP } from '../../../src/base/concurrency/steps.ts'
 import { EXHAUSTIVE } from '../../support/part.ts'
 import { served } from '../../support/server/served.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 it('a compaction that takes longer than the pause between two comes to its end', async () => {
   const dir = temporaryDir()

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { APIS } from '../../../src/protocol/api-keys.ts'
+import { APIS } from '../../../src/kafka/protocol/api-keys.ts'
 import { FrameAssembler } from '../../../src/server/network/frame-assembler.ts'
 import { RequestHistory } from '../../../src/server/scheduling/request-history.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check'
 import { describe, expect, it, test, vi } from 'vitest'
-import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
+import type { AccessControlEntryRecord } from '../../../src/kafka/protocol/messages/access-control-entry-record.ts'
 import {
   AccessControlList,
   OPERATIONS,
   PATTERNS,
-} from '../../../src/internal-topics/metadata/access-control-list.ts'
+} from '../../../src/kafka/internal-topics/metadata/access-control-list.ts'
 import {
   ALL_RIGHTS,
   authorizedOperations,

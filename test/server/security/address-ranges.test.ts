@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import { AccessControlList } from '../../../src/internal-topics/metadata/access-control-list.ts'
+import { AccessControlList } from '../../../src/kafka/internal-topics/metadata/access-control-list.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import {
   AUTHORIZER_CONFIG,
   CLIENTS,

@@ -1,18 +1,18 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import { readResponse } from '../../../src/protocol/frame.ts'
-import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
-import { METADATA_REQUEST } from '../../../src/protocol/messages/metadata-request.ts'
-import { METADATA_RESPONSE } from '../../../src/protocol/messages/metadata-response.ts'
-import { SASL_AUTHENTICATE_REQUEST } from '../../../src/protocol/messages/sasl-authenticate-request.ts'
+import { readResponse } from '../../../src/kafka/protocol/frame.ts'
+import { API_VERSIONS_REQUEST } from '../../../src/kafka/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../../src/kafka/protocol/messages/api-versions-response.ts'
+import { METADATA_REQUEST } from '../../../src/kafka/protocol/messages/metadata-request.ts'
+import { METADATA_RESPONSE } from '../../../src/kafka/protocol/messages/metadata-response.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../../../src/kafka/protocol/messages/sasl-authenticate-request.ts'
 import {
   SASL_AUTHENTICATE_RESPONSE,
   type SaslAuthenticateResponse,
-} from '../../../src/protocol/messages/sasl-authenticate-response.ts'
-import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'
-import { SASL_HANDSHAKE_RESPONSE } from '../../../src/protocol/messages/sasl-handshake-response.ts'
+} from '../../../src/kafka/protocol/messages/sasl-authenticate-response.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../../src/kafka/protocol/messages/sasl-handshake-request.ts'
+import { SASL_HANDSHAKE_RESPONSE } from '../../../src/kafka/protocol/messages/sasl-handshake-response.ts'
 import {
   formatScramVerifier,
   scramVerifier,
@@ -22,7 +22,7 @@ import {
 import { parseUsers } from '../../../src/server/security/users.ts'
 import { SCRAM_TYPES } from '../../../src/server/security/scram.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
 const AUTHENTICATE = { request: SASL_AUTHENTICATE_REQUEST, response: SASL_AUTHENTICATE_RESPONSE }

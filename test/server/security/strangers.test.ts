@@ -5,7 +5,7 @@ import type { RequestOutcome, Connection } from '../../../src/server/network/con
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestMemoryPool } from '../../../src/server/memory/request-memory-pool.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'

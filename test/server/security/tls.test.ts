@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import nodeTls, { connect } from 'node:tls'
 import { afterEach, expect, it, vi } from 'vitest'
-import { readResponse, writeRequest } from '../../../src/protocol/frame.ts'
-import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { readResponse, writeRequest } from '../../../src/kafka/protocol/frame.ts'
+import { FETCH_REQUEST } from '../../../src/kafka/protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../../src/kafka/protocol/messages/fetch-response.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { messageOf } from '../../../src/base/platform/system-errors.ts'
@@ -20,7 +20,7 @@ import {
   START_OF_LONG_HELLO,
 } from '../../support/server/hand-made-tls.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const { cert, key } = makeCertificate(temporaryDir())

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { served } from '../../support/server/served.ts'
 import { adopt } from '../../support/whole-steps.ts'
 

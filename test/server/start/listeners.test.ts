@@ -8,7 +8,7 @@ import {
 } from '../../../src/server/config/settings-file.ts'
 import { startSingleNode } from '../../../src/server/start/single-node.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { connectedTo, kafkaOf } from '../../support/kafka/test-cluster.ts'
 
 function settingsOf([first, second]: readonly string[], sasl?: SaslOptions): BrokerSettings {

@@ -2,7 +2,7 @@ import kafkajs, { type AclEntry, type Kafka } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 const {

@@ -1,7 +1,7 @@
 import type { Consumer } from 'kafkajs'
 import { describe, expect, test } from 'vitest'
-import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
+import { FETCH_REQUEST } from '../../../src/kafka/protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../../src/kafka/protocol/messages/fetch-response.ts'
 import {
   Broker,
   type ClusterOptions,

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { served } from '../../support/server/served.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
+import { readMetadataLog } from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { controllerDirectory } from '../../../src/server/test-cluster/directory.ts'
 import {

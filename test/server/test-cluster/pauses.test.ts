@@ -6,7 +6,7 @@ import { waitUntil } from '../../../src/server/testing/wait-until.ts'
 import { ClusterControl } from '../../../src/server/controller/cluster-control.ts'
 import { setTimerSource } from '../../../src/base/platform/timers.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 const topics = { orders: { partitions: 3 } }

@@ -11,7 +11,7 @@ import {
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { ControlEndpoint } from '../../../src/server/test-cluster/control-endpoint.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { clusterOf, connectedTo, kafkaOf, senderOf } from '../../support/kafka/test-cluster.ts'
 
 type Served = Broker | TestCluster

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { metadataLevel } from '../../../src/internal-topics/metadata/releases.ts'
+import { metadataLevel } from '../../../src/kafka/internal-topics/metadata/releases.ts'
 import { kafkaBrokerFault } from '../../../src/server/topics/config-checks.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 

@@ -1,9 +1,12 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { METADATA_DIR_NAME, METADATA_TOPIC } from '../../../src/internal-topics/metadata/log.ts'
+import {
+  METADATA_DIR_NAME,
+  METADATA_TOPIC,
+} from '../../../src/kafka/internal-topics/metadata/metadata-log.ts'
 import { newTopic } from '../../../src/server/topics/topic-manager.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { deleteTopic } from '../../support/whole-steps.ts'

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { APIS } from '../../../src/protocol/api-keys.ts'
+import { APIS } from '../../../src/kafka/protocol/api-keys.ts'
 import { ELEMENT_BYTES } from '../../../src/server/scheduling/request-cost.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'

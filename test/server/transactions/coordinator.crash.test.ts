@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import type { ProducerIdAndEpoch } from '../../../src/server/transactions/transitions.ts'
 import { isTaken } from '../../support/part.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'

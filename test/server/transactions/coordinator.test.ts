@@ -1,9 +1,12 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import {
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { TransactionLog } from '../../../src/server/transactions/log.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
-import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { writeTransactionRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { ProducerAnswer } from '../../../src/server/transactions/coordinator.ts'
 import type { ProducerIdAndEpoch } from '../../../src/server/transactions/transitions.ts'

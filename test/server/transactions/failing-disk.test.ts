@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { SIZE_POSITION } from '../../../src/records/layout.ts'
-import { TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 
 it('a transaction times out although the disk did not give its record at the start', () => {

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { isTimedOut } from '../../../src/server/transactions/transitions.ts'

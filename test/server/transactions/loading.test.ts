@@ -1,5 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import {
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
-import { TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import {
   readTransaction,
   transactionRecord,

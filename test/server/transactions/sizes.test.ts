@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
 import { parseLogConfig } from '../../../src/storage/index.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 

@@ -17,7 +17,7 @@ import {
   OverlayFileSystem,
 } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const PAYMENTS = 'broker-4.1.0/payments-0'
 const WRITER_FILES = /leader-epoch-checkpoint|partition\.metadata/

@@ -7,7 +7,7 @@ import { Source } from '../../../src/sources/locate/source.ts'
 import { walkToEndSync } from '../../../src/sources/operation.ts'
 import { inspectOffsets } from '../../../src/operations/summary/offsets.ts'
 import { listTopics } from '../../../src/operations/summary/topics.ts'
-import { bytesToVerify } from '../../../src/operations/verify/plan.ts'
+import { bytesToVerify } from '../../../src/operations/verify/thread-plan.ts'
 import { verifyPaths } from '../../../src/operations/verify/run.ts'
 import {
   diskFileSystem,
@@ -18,8 +18,8 @@ import {
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
-import { sizedLog } from '../../support/folders/sized-log.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { sizedLog } from '../../support/dirs/sized-log.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { survey } from '../../../src/sources/locate/survey.ts'
 
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `t${n}-0`)

@@ -2,21 +2,21 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { NotAPartitionError } from '../../../src/base/errors.ts'
-import { destinationOf } from '../../../src/sources/locate/destination.ts'
-import { dumpTargetsIn, requireDumpTarget } from '../../../src/sources/locate/file-target.ts'
+import { destinationOf } from '../../../src/sources/locate/destinations/append-destination.ts'
+import { dumpTargetsIn, requireDumpTarget } from '../../../src/sources/locate/files/dump-target.ts'
 import {
   type FilePath,
   resolvePath,
   logDirStateOf,
 } from '../../../src/sources/locate/resolve-path.ts'
-import { findSegments } from '../../../src/sources/locate/segment-files.ts'
-import { partitionSourcesOf } from '../../../src/sources/read/record-source.ts'
+import { findSegments } from '../../../src/sources/locate/files/segment-paths.ts'
+import { partitionSourcesOf } from '../../../src/read/partition-source.ts'
 import { repairTarget, repairTargets } from '../../../src/operations/repair/target.ts'
-import { bytesToVerify } from '../../../src/operations/verify/plan.ts'
+import { bytesToVerify } from '../../../src/operations/verify/thread-plan.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { sourceAt } from '../../support/folders/on-disk.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { sourceAt } from '../../support/dirs/on-disk.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')

@@ -7,7 +7,7 @@ import Verify from '../../../src/commands/verify.ts'
 import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import { diskFileSystem, logFileName, offsetInFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { unpackedFixture } from '../../support/folders/unpacked.ts'
+import { unpackedFixture } from '../../support/dirs/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** Kafka was restarted at offset 1750. Its cleaner has shortened the segment 1665, emptied 1770 and 1875, and begun 1980. */

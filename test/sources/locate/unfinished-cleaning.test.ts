@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import { diskFileSystem, Log } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 interface Case {
   /** The four keys of each closed segment. The cleaner's checkpoint lies at the second. */

@@ -3,7 +3,7 @@ import { copyFileSync, readdirSync, renameSync, rmSync, truncateSync, writeFileS
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import * as operations from '../../../src/operations/index.ts'
-import { compactPartition } from '../../../src/operations/repair/compact.ts'
+import { compactPartition } from '../../../src/operations/compact/run.ts'
 import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import {
   diskFileSystem,
@@ -11,7 +11,7 @@ import {
   ForwardingFileSystem,
   Log,
 } from '../../../src/storage/index.ts'
-import { partOfLogDir } from '../../support/folders/part-of-root.ts'
+import { partOfLogDir } from '../../support/dirs/partial-log-dir.ts'
 import { cellOf } from '../../support/segment-losses.ts'
 
 const NOW = 1_800_000_000_000n

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { lostPartitions } from '../../../src/sources/losses/lost-partitions.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { threeNodes } from '../../support/dirs/three-nodes.ts'
 
 test('a replica is lost if its checkpoints prove records of a topic that still exists', () => {
   const disks = threeNodes()

@@ -22,8 +22,8 @@ import {
   logFileName,
 } from '../../../src/storage/index.ts'
 import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { threeNodes } from '../../support/dirs/three-nodes.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import * as operations from '../../../src/operations/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { threeNodes } from '../../support/dirs/three-nodes.ts'
 import { part, partOfRow } from '../../support/part.ts'
 import { cellOf, COLUMNS, stemsIn, verdictsOn } from '../../support/segment-losses.ts'
 

@@ -5,7 +5,7 @@ import { Header } from 'tar'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import { StoreMount } from '../../../src/sources/objects/store-mount.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 

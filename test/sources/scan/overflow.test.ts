@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { ListingReader } from '../../../src/sources/read/record-reader.ts'
+import { ListingReader } from '../../../src/read/partition/listing-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OFFSET_POSITION } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 function batchAt(baseOffset: bigint): Buffer {

@@ -2,7 +2,7 @@ import { readFileSync, renameSync, truncateSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
-import { onListing } from '../../../src/sources/locate/live-partition.ts'
+import { onListing } from '../../../src/sources/locate/partition/live-partition.ts'
 import { partitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { PartitionListing } from '../../../src/sources/scan/partition-listing.ts'
 import {
@@ -12,7 +12,7 @@ import {
   offsetIndexFileName,
 } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
+import { asRunning, sizedLog } from '../../support/dirs/sized-log.ts'
 import { runLine } from '../../support/readers.ts'
 
 describe('a partition that stands still is listed three times, and once more by a read that holds its files', () => {

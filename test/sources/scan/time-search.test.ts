@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { readOnlyContext } from '../../../src/sources/scan/partition-walk.ts'
 import { searchTime } from '../../../src/sources/scan/time-search.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
-import { sizedLog } from '../../support/folders/sized-log.ts'
-import { logBytes } from '../../support/folders/written-replicas.ts'
+import { sizedLog } from '../../support/dirs/sized-log.ts'
+import { logBytes } from '../../support/dirs/written-replicas.ts'
 
 test('a search by time reads no part of an older segment twice', () => {
   const dir = sizedLog({ segments: 10, batches: 12 })

@@ -5,7 +5,7 @@ import { unprovenBatches } from '../../../src/sources/scan/unproven-batches.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { ATTRIBUTES_POSITION, RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const VALUES = ['one', 'two two', 'three three three', '', 'five', 'x'.repeat(200), 'seven']
 /** Before the batch, so that positions in the file are not those in the batch. */

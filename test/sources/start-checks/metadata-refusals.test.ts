@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { beforeEach, expect, it } from 'vitest'
 import Truncate from '../../../src/commands/truncate.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
-import { unpackedFixture } from '../../support/folders/unpacked.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { unpackedFixture } from '../../support/dirs/unpacked.ts'
 import { makeLogDir } from '../../support/kafka/broker-states.ts'
 import {
   appended,

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { memoized } from '../../../src/base/collections/memoized.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { readRecords, type TIERED_SETS, TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
 

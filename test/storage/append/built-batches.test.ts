@@ -3,7 +3,10 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { BatchBuilder, batchAt, RecordBatch } from '../../../src/index.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { recordSummaryOf } from '../../../src/records/record-summary.ts'
-import { type LeaderAppendParams, planLeaderAppend } from '../../../src/storage/append/plan.ts'
+import {
+  type LeaderAppendParams,
+  planLeaderAppend,
+} from '../../../src/storage/append/append-plan.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
 
 const NOW = 1_700_000_000_000n

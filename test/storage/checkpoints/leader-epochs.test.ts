@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { LeaderEpochs } from '../../../src/storage/checkpoints/leader-epochs.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 type Pairs = readonly (readonly [epoch: number, startOffset: bigint])[]
 

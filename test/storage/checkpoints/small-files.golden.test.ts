@@ -31,7 +31,7 @@ import {
 } from '../../../src/storage/segments/txn-index.ts'
 import { dumpSections, fixtureFiles } from '../../support/fixture-files.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const sections = dumpSections()
 const at = (path: string): string => join(FIXTURES, path)

@@ -15,7 +15,7 @@ import { readPartitionMetadata } from '../../../src/storage/checkpoints/partitio
 import { readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { TransactionIndex } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const int64 = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })

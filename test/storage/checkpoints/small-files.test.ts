@@ -27,7 +27,7 @@ import {
 } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 let path: string
 beforeEach(() => {

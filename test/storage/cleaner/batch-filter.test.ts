@@ -4,7 +4,7 @@ import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
 import { BYTES_PER_STEP, runToCompletion } from '../../../src/base/concurrency/steps.ts'
-import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
+import type { BatchCodecs } from '../../../src/storage/segments/stepwise-decompression.ts'
 
 const KEEPS_ALL: BatchFilter = {
   checkBatch: () => ({ retention: 'delete-empty', containsMarkerForEmptyTxn: false }),

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { heldLog } from '../flush/held-syncs.ts'
+import { heldLog } from '../flush/manual-syncs.ts'
 
 const OPEN = 800n
 

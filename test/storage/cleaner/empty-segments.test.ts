@@ -5,7 +5,7 @@ import { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { LogSegment } from '../../../src/storage/segments/segment.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const ALL = { firstDirtyOffset: 0n, firstUncleanableOffset: 10n }
 

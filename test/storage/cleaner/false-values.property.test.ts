@@ -11,7 +11,7 @@ import {
   LAST_OFFSET_DELTA_POSITION,
 } from '../../../src/records/layout.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const NOW = 1_800_000_000_000n
 const TIME = fc.constantFrom(NOW, NOW, NOW, -1n, -2n, 0n, MAX_INT64, -MAX_INT64 - 1n)

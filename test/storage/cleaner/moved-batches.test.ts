@@ -4,9 +4,9 @@ import { expect, it } from 'vitest'
 import { CorruptBatchError, Log } from '../../../src/index.ts'
 import type { Erasure } from '../../../src/storage/cleaner/erased-batches.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
-import { GAPPED_SEGMENTS, overlappingMoves } from '../../support/folders/gapped-log.ts'
-import { writeNumberedLog } from '../../support/folders/numbered-log.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { GAPPED_SEGMENTS, overlappingMoves } from '../../support/dirs/gapped-log.ts'
+import { writeNumberedLog } from '../../support/dirs/numbered-log.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { part } from '../../support/part.ts'
 
 const LOG_END_OFFSET = 47n

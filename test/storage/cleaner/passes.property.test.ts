@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runs } from '../../support/part.ts'
 
 const NOW = 1_800_000_000_000n

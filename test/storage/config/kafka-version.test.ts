@@ -11,7 +11,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log, type KafkaVersion, parseKafkaVersion } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** `KAFKA_VERSION=4.4.0 npm run test:differential` asks the release itself. */
 

@@ -19,7 +19,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const MAX_OPEN = 4

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { diskFileSystem, type OpenFile, syncInBackground } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 beforeEach(needLinux)

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OpeningFileSystem } from '../../../src/storage/files/opening-file-system.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** A directory with the file `a`, and the calls that reach the disk. */
 function watched(): { fs: OpeningFileSystem; dir: string; a: string; b: string; calls: string[] } {

@@ -7,7 +7,7 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OverlayFileSystem } from '../../../src/storage/files/overlay-file-system.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { runs } from '../../support/part.ts'
 import { needLinux } from '../../support/linux.ts'
 

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const EXT4 = 0xef53

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { writeInPieces } from '../../../src/storage/files/write-in-pieces.ts'
-import type { WriteOutcome } from '../../../src/storage/files/writer.ts'
+import type { WriteOutcome } from '../../../src/storage/files/background-writer.ts'
 
 const PIECES = ['0 ab', '2 cd', '4 e']
 

@@ -10,7 +10,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
 import { performance } from '../../../src/base/platform/timers.ts'
 import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { EXHAUSTIVE } from '../../support/part.ts'
 
 const KIB = 1024

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { isZero, usedSlots } from '../../../src/storage/files/zeros.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const SIZE = 600_000
 const path = join(temporaryDir(), 'index')

@@ -3,7 +3,7 @@ import type { ConfigProperties } from '../../../src/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { openAfterHoles } from '../../support/open-after-holes.ts'
 import { partOfRow } from '../../support/part.ts'
-import { batch, DIR, heldLog, OPTIONS, produce } from './held-syncs.ts'
+import { batch, DIR, heldLog, OPTIONS, produce } from './manual-syncs.ts'
 
 const COUNT = 7
 

@@ -3,7 +3,7 @@ import { LogClosedError, StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { ConfigProperties } from '../../../src/storage/index.ts'
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
-import { batch, DIR, heldLog, produce, type HeldSyncs } from './held-syncs.ts'
+import { batch, DIR, heldLog, produce, type HeldSyncs } from './manual-syncs.ts'
 
 const EPOCHS = `${DIR}/leader-epoch-checkpoint`
 const FLUSHED = { 'flush.messages': '1', 'segment.ms': '1000' }

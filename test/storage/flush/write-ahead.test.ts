@@ -6,10 +6,14 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import type { WriteJob, WriteOutcome, BackgroundWriter } from '../../../src/storage/files/writer.ts'
+import type {
+  WriteJob,
+  WriteOutcome,
+  BackgroundWriter,
+} from '../../../src/storage/files/background-writer.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { batch, DIR, OPTIONS, produce } from './held-syncs.ts'
+import { batch, DIR, OPTIONS, produce } from './manual-syncs.ts'
 
 const FILE = `${DIR}/00000000000000000000.log`
 

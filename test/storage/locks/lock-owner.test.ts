@@ -11,8 +11,8 @@ import {
   PartitionLock,
   thisProcess,
 } from '../../../src/storage/index.ts'
-import { bundledScript } from '../../support/folders/bundled-script.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { bundledScript } from '../../support/dirs/bundled-script.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { imitateLocking, LOCKING_SYSTEMS } from './locking-systems.ts'
 
 const OTHER_CONTAINER = { pidNamespace: 'pid:[1]', startTime: '1' }

@@ -9,7 +9,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { isOwnerAlive, type LockOwner } from '../../../src/storage/locks/lock-owner.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
 
 const DIR = '/data/orders-0'

@@ -13,7 +13,7 @@ import {
   isPosixLocked,
   tryPosixLock,
 } from '../../../src/storage/locks/posix-lock.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const MODULE = fileURLToPath(new URL('../../../src/storage/locks/posix-lock.ts', import.meta.url))
 

@@ -22,7 +22,7 @@ import {
 import { logFileName } from '../../../src/storage/files/names.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const BATCH_BYTES = 100
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { Log } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { batch, DIR, heldLog, OPTIONS, produce } from '../flush/held-syncs.ts'
+import { batch, DIR, heldLog, OPTIONS, produce } from '../flush/manual-syncs.ts'
 
 const ONE_SEGMENT = { 'segment.ms': '1000000' }
 

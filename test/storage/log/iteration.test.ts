@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder, Log } from '../../../src/index.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** The last two are larger than the scanner's buffer. */
 const VALUES = [...Array<number>(40).fill(5000), 1_200_000, 1_200_000].map((bytes, n) =>

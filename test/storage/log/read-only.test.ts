@@ -8,7 +8,7 @@ import {
   StorageIoError,
 } from '../../../src/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { followerTruncation } from '../../../src/storage/log/replica-reconciliation.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { divergingEpoch } from './diverging-epoch.ts'
 
 const NOW = 1767225600000n

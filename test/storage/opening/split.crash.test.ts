@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { Log } from '../../../src/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
-import { numberedBatch } from '../../support/folders/numbered-log.ts'
+import { numberedBatch } from '../../support/dirs/numbered-log.ts'
 
 const DIR = '/data/orders-0'
 /** No two of the pairs fit into one segment. */

@@ -18,8 +18,8 @@ import {
 } from '../../../src/storage/files/names.ts'
 import { permitFor } from '../../../src/storage/opening/consent.ts'
 import { NO_EVIDENCE, Trial } from '../../../src/storage/opening/trial.ts'
-import { dirBytes } from '../../support/folders/repaired.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/dirs/repaired.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 function batchOf(value: Buffer): Buffer {
   const builder = new BatchBuilder()

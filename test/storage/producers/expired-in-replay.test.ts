@@ -8,8 +8,8 @@ import {
   PRODUCER_ID_POSITION,
 } from '../../../src/records/layout.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { MANY_PRODUCERS } from '../../../src/storage/producers/state.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { MANY_PRODUCERS } from '../../../src/storage/producers/producer-state.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const NOW = 1_000_000_000n
 const COUNT = MANY_PRODUCERS + 10_000

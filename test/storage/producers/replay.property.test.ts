@@ -2,8 +2,8 @@ import * as fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { ProducerState } from '../../../src/storage/producers/state.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { ProducerState } from '../../../src/storage/producers/producer-state.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const stepOf = fc.tuple(fc.constantFrom(1n, 2n, 3n), fc.constantFrom('batch', 'COMMIT', 'ABORT'))
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { JavaLongHashMap } from '../../../src/storage/producers/java-long-hash-map.ts'
 import { SnapshotDraft } from '../../../src/storage/producers/snapshot-draft.ts'
 import { readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
-import { ProducerStateEntry } from '../../../src/storage/producers/state-entry.ts'
+import { ProducerStateEntry } from '../../../src/storage/producers/producer-state-entry.ts'
 import { runs } from '../../support/part.ts'
 import { joinSnapshot } from '../../support/one-record.ts'
 

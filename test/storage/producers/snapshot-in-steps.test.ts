@@ -9,7 +9,7 @@ import {
   readSnapshotInSteps,
 } from '../../../src/storage/producers/snapshot.ts'
 import { encodeProducerSnapshot } from '../../support/one-record.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const ENTRIES = Array.from({ length: 50_000 }, (_, i) => ({
   ...{ producerId: BigInt(i), producerEpoch: 0, lastSequence: i, lastOffset: BigInt(i) },

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { findNextBatch, searchBudget } from '../../../src/storage/segments/batch-search.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 test('a search ends in a file of any size that is shorter than it was', () => {
   const builder = new BatchBuilder()

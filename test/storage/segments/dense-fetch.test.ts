@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 it('a read of committed records is short in a segment with very many aborted transactions', () => {
   const log = Log.open(`${temporaryDir()}/orders-0`)

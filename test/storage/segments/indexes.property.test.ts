@@ -5,7 +5,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { OffsetIndex } from '../../../src/storage/segments/offset-index.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 let dir: string
 beforeEach(() => {

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { LogWalk, type LogEvent } from '../../../src/storage/segments/log-walk.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 const MIB = 1024 * 1024
 const MAX_OFFSET = 0x7fff_ffff_ffff_ffffn

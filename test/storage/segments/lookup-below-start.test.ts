@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../../src/records/record-batch.ts'
 import { Log, MAX_TIMESTAMP } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 it('a search by time unpacks no batch below the log start', () => {
   const log = Log.open(`${temporaryDir()}/orders-0`)

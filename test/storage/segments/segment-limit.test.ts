@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, Log } from '../../../src/storage/index.ts'
 import { segmentLimit } from '../../../src/storage/segments/segment-limit.ts'
 import { served } from '../../support/server/served.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 function append(log: Log, count: number, bytes = 0): void {
   for (let i = 0; i < count; i++) {

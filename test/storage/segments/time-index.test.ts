@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { InvalidOffsetError, OffsetOverflowError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 let dir: string
 let path: string

@@ -9,7 +9,7 @@ import {
   abortedTxnAt,
   TransactionIndex,
 } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Transactions of these lengths whose markers follow each other; one that began at offset 0 stays open for the first `held`. */
 function txnsOf(lengths: readonly number[], held: number): AbortedTxn[] {

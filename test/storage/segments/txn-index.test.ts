@@ -16,7 +16,7 @@ import {
   TransactionIndex,
   writeAbortedTxn,
 } from '../../../src/storage/segments/txn-index.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 let path: string

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts'
 import { openDescriptors, openedSince } from '../../support/descriptors.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
 
 /** Threads that go wrong, as they could: before they are ready, and at work. */

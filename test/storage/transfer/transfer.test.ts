@@ -18,7 +18,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile } from '../../../src/storage/files/file-system.ts'
 import { canSendfile, transfer } from '../../../src/storage/transfer/transfer.ts'
 import { openDescriptors } from '../../support/descriptors.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { IS_LINUX } from '../../linux-tests.ts'
 
 const MIB = 1024 * 1024

@@ -11,8 +11,8 @@ import {
   durable,
   filesOf,
   openWriter,
-} from '../../support/folders/repair-disk.ts'
-import { logBytes, logsOf, NOW, nth } from '../../support/folders/written-replicas.ts'
+} from '../../support/dirs/repair-disk.ts'
+import { logBytes, logsOf, NOW, nth } from '../../support/dirs/written-replicas.ts'
 
 describe('the clean marker', () => {
   test('stays away after a power loss while a log is open', () => {

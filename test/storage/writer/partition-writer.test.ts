@@ -6,8 +6,8 @@ import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { diskFileSystem, LogManager, PartitionWriter } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
-import { dirBytes } from '../../support/folders/repaired.ts'
-import { temporaryDir } from '../../support/folders/temporary.ts'
+import { dirBytes } from '../../support/dirs/repaired.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** As for somebody who may write in the directories of another user. */
 class NotOwner extends ForwardingFileSystem {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { expect } from 'vitest'
 import Diff from '../../../src/commands/diff.ts'
-import type { PartitionStates } from '../../../src/operations/diff/replica-states.ts'
+import type { PartitionStates } from '../../../src/operations/diff/cluster.ts'
 import { type CommandRun, runCommand } from '../run-command.ts'
 
 const schema = readFileSync(new URL('../../../schemas/diff--cluster.json', import.meta.url), 'utf8')

@@ -1,7 +1,7 @@
 /** Makes syncs of the real file system fail as they do on Linux, and shows what a power cut would then leave. */
 import fs from 'node:fs'
 import { join, relative } from 'node:path'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 import { type Event, eventsOf, type Node } from './watch.ts'
 
 export interface PowerCut {

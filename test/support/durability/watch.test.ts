@@ -5,7 +5,7 @@ import threads from 'node:worker_threads'
 import { expect, it } from 'vitest'
 import { linuxCalls } from '../../../src/base/platform/linux.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 import { unsyncedBy } from './watch.ts'
 
 /** The work gets a directory with the file `old`. */

@@ -9,7 +9,7 @@ import {
   OWN_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../../src/storage/index.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 
 /** A file with its content, or a directory with the inode of each name. */
 export interface Node {

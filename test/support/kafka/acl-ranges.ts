@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url'
 import { errorName } from '../../../src/base/error-codes.ts'
-import { type Address, NodeConnection } from '../../../src/client/node-connection.ts'
-import { CREATE_ACLS_REQUEST } from '../../../src/protocol/messages/create-acls-request.ts'
-import { CREATE_ACLS_RESPONSE } from '../../../src/protocol/messages/create-acls-response.ts'
+import { type Address, NodeConnection } from '../../../src/kafka/client/node-connection.ts'
+import { CREATE_ACLS_REQUEST } from '../../../src/kafka/protocol/messages/create-acls-request.ts'
+import { CREATE_ACLS_RESPONSE } from '../../../src/kafka/protocol/messages/create-acls-response.ts'
 
 /** What Kafka 4.4.0 made of {@link HOSTS}. `WRITE_FIXTURES=1` makes the interop test record it. */
 export const RECORDED_RANGES = fileURLToPath(

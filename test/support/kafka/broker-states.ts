@@ -1,5 +1,5 @@
 import type { BrokerState } from './broker-states/changes.ts'
-import { FILE_NAMES, LOG_DIR_DIRS } from './broker-states/folders.ts'
+import { FILE_NAMES, LOG_DIR_DIRS } from './broker-states/dir-entries.ts'
 import { META_PROPERTIES, TWO_ROOTS } from './broker-states/identities.ts'
 import { LOGS } from './broker-states/logs.ts'
 import { CHECKPOINTS, SIDE_FILES } from './broker-states/side-files.ts'

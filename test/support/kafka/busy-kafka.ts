@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished } from 'vitest'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 import { adminOf } from '../follower.ts'
 import { KafkaBroker } from './broker.ts'
 

@@ -2,25 +2,25 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
-import { CREATE_TOPICS } from '../../../src/client/exchanges.ts'
-import { MetadataObserver } from '../../../src/client/metadata-observer.ts'
-import { type Address, NodeConnection } from '../../../src/client/node-connection.ts'
+import { CREATE_TOPICS } from '../../../src/kafka/client/exchanges.ts'
+import { MetadataObserver } from '../../../src/kafka/client/metadata-observer.ts'
+import { type Address, NodeConnection } from '../../../src/kafka/client/node-connection.ts'
 import {
   ALTER_PARTITION,
   HEARTBEAT,
   REGISTRATION,
 } from '../../../src/server/cluster-broker/exchanges.ts'
 import { errorName } from '../../../src/base/error-codes.ts'
-import type { PartitionState } from '../../../src/internal-topics/metadata/partition-state.ts'
-import { SUPPORTED_FEATURES } from '../../../src/internal-topics/metadata/releases.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../src/protocol/messages/alter-partition-reassignments-request.ts'
-import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../src/protocol/messages/alter-partition-reassignments-response.ts'
-import { ELECT_LEADERS_REQUEST } from '../../../src/protocol/messages/elect-leaders-request.ts'
-import { ELECT_LEADERS_RESPONSE } from '../../../src/protocol/messages/elect-leaders-response.ts'
-import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/incremental-alter-configs-response.ts'
-import { UNREGISTER_BROKER_REQUEST } from '../../../src/protocol/messages/unregister-broker-request.ts'
-import { UNREGISTER_BROKER_RESPONSE } from '../../../src/protocol/messages/unregister-broker-response.ts'
+import type { PartitionState } from '../../../src/kafka/internal-topics/metadata/partition-state.ts'
+import { SUPPORTED_FEATURES } from '../../../src/kafka/internal-topics/metadata/releases.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../src/kafka/protocol/messages/alter-partition-reassignments-request.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../src/kafka/protocol/messages/alter-partition-reassignments-response.ts'
+import { ELECT_LEADERS_REQUEST } from '../../../src/kafka/protocol/messages/elect-leaders-request.ts'
+import { ELECT_LEADERS_RESPONSE } from '../../../src/kafka/protocol/messages/elect-leaders-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/kafka/protocol/messages/incremental-alter-configs-response.ts'
+import { UNREGISTER_BROKER_REQUEST } from '../../../src/kafka/protocol/messages/unregister-broker-request.ts'
+import { UNREGISTER_BROKER_RESPONSE } from '../../../src/kafka/protocol/messages/unregister-broker-response.ts'
 
 /** What Kafka 4.1.0's controller made of {@link HISTORIES}. `WRITE_FIXTURES=1` makes the interop test record it. */
 export const RECORDED_HISTORIES = fileURLToPath(

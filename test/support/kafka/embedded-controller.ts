@@ -1,7 +1,7 @@
 import { Controller, type ControllerOptions } from '../../../src/server/controller/controller.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../cleanup.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 
 /** The controller of a test cluster without any broker. No session expires, and it ends with the test. */
 export async function embeddedController(

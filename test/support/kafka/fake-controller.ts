@@ -1,23 +1,26 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { onTestFinished } from 'vitest'
-import { type ApiName, APIS } from '../../../src/protocol/api-keys.ts'
-import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
-import type { Message } from '../../../src/protocol/message.ts'
-import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
-import { DESCRIBE_CLUSTER_RESPONSE } from '../../../src/protocol/messages/describe-cluster-response.ts'
-import { type FetchPartition, FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
+import { type ApiName, APIS } from '../../../src/kafka/protocol/api-keys.ts'
+import { readRequestStart, writeResponse } from '../../../src/kafka/protocol/frame.ts'
+import type { Message } from '../../../src/kafka/protocol/message.ts'
+import { API_VERSIONS_RESPONSE } from '../../../src/kafka/protocol/messages/api-versions-response.ts'
+import { DESCRIBE_CLUSTER_RESPONSE } from '../../../src/kafka/protocol/messages/describe-cluster-response.ts'
+import {
+  type FetchPartition,
+  FETCH_REQUEST,
+} from '../../../src/kafka/protocol/messages/fetch-request.ts'
 import {
   FETCH_RESPONSE,
   type FetchResponse,
   type PartitionData,
-} from '../../../src/protocol/messages/fetch-response.ts'
+} from '../../../src/kafka/protocol/messages/fetch-response.ts'
 import {
   FETCH_SNAPSHOT_REQUEST,
   type PartitionSnapshot,
-} from '../../../src/protocol/messages/fetch-snapshot-request.ts'
-import { FETCH_SNAPSHOT_RESPONSE } from '../../../src/protocol/messages/fetch-snapshot-response.ts'
-import type { ProtocolReader } from '../../../src/protocol/reader.ts'
+} from '../../../src/kafka/protocol/messages/fetch-snapshot-request.ts'
+import { FETCH_SNAPSHOT_RESPONSE } from '../../../src/kafka/protocol/messages/fetch-snapshot-response.ts'
+import type { ProtocolReader } from '../../../src/kafka/protocol/reader.ts'
 
 export interface FetchAnswer extends Partial<PartitionData> {
   readonly nodeEndpoints?: FetchResponse['nodeEndpoints']

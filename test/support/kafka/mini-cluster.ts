@@ -1,12 +1,12 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
-import { Cluster } from '../../../src/client/cluster.ts'
-import { fetchCopies } from '../../../src/client/replica-fetcher/replica-fetch.ts'
+import { Cluster } from '../../../src/kafka/client/cluster.ts'
+import { fetchCopies } from '../../../src/kafka/client/replica-fetcher/replica-fetch.ts'
 import type { ClusterBrokerOptions } from '../../../src/server/cluster-broker/options.ts'
 import { startClusterBroker } from '../../../src/server/cluster-broker/start.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { atEndOfTest } from '../cleanup.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 import type { MiniController } from './mini-controller.ts'
 
 /** The node id of the broker that a test starts. */

@@ -3,48 +3,48 @@ import { Condition } from '../../../src/base/concurrency/condition.ts'
 import {
   metadataBatch,
   snapshotBatches,
-} from '../../../src/internal-topics/metadata/kraft-control.ts'
-import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
+} from '../../../src/kafka/internal-topics/metadata/kraft-control.ts'
+import { encodeMetadataRecord } from '../../../src/kafka/internal-topics/metadata/record-version.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
-import { ALTER_PARTITION_REQUEST } from '../../../src/protocol/messages/alter-partition-request.ts'
-import { ALTER_PARTITION_RESPONSE } from '../../../src/protocol/messages/alter-partition-response.ts'
-import { ASSIGN_REPLICAS_TO_DIRS_REQUEST } from '../../../src/protocol/messages/assign-replicas-to-dirs-request.ts'
-import { ASSIGN_REPLICAS_TO_DIRS_RESPONSE } from '../../../src/protocol/messages/assign-replicas-to-dirs-response.ts'
-import { ALLOCATE_PRODUCER_IDS_RESPONSE } from '../../../src/protocol/messages/allocate-producer-ids-response.ts'
-import { BROKER_HEARTBEAT_REQUEST } from '../../../src/protocol/messages/broker-heartbeat-request.ts'
-import { BROKER_HEARTBEAT_RESPONSE } from '../../../src/protocol/messages/broker-heartbeat-response.ts'
+import { readRequestStart, writeResponse } from '../../../src/kafka/protocol/frame.ts'
+import { ALTER_PARTITION_REQUEST } from '../../../src/kafka/protocol/messages/alter-partition-request.ts'
+import { ALTER_PARTITION_RESPONSE } from '../../../src/kafka/protocol/messages/alter-partition-response.ts'
+import { ASSIGN_REPLICAS_TO_DIRS_REQUEST } from '../../../src/kafka/protocol/messages/assign-replicas-to-dirs-request.ts'
+import { ASSIGN_REPLICAS_TO_DIRS_RESPONSE } from '../../../src/kafka/protocol/messages/assign-replicas-to-dirs-response.ts'
+import { ALLOCATE_PRODUCER_IDS_RESPONSE } from '../../../src/kafka/protocol/messages/allocate-producer-ids-response.ts'
+import { BROKER_HEARTBEAT_REQUEST } from '../../../src/kafka/protocol/messages/broker-heartbeat-request.ts'
+import { BROKER_HEARTBEAT_RESPONSE } from '../../../src/kafka/protocol/messages/broker-heartbeat-response.ts'
 import {
   BROKER_REGISTRATION_REQUEST,
   type BrokerRegistrationRequest,
-} from '../../../src/protocol/messages/broker-registration-request.ts'
-import { BROKER_REGISTRATION_RESPONSE } from '../../../src/protocol/messages/broker-registration-response.ts'
+} from '../../../src/kafka/protocol/messages/broker-registration-request.ts'
+import { BROKER_REGISTRATION_RESPONSE } from '../../../src/kafka/protocol/messages/broker-registration-response.ts'
 import {
   type CreatableTopic,
   CREATE_TOPICS_REQUEST,
   type CreateTopicsRequest,
-} from '../../../src/protocol/messages/create-topics-request.ts'
+} from '../../../src/kafka/protocol/messages/create-topics-request.ts'
 import {
   CREATE_TOPICS_RESPONSE,
   type CreateTopicsResponse,
-} from '../../../src/protocol/messages/create-topics-response.ts'
-import { DESCRIBE_ACLS_RESPONSE } from '../../../src/protocol/messages/describe-acls-response.ts'
-import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/protocol/messages/describe-quorum-response.ts'
-import { ENVELOPE_REQUEST } from '../../../src/protocol/messages/envelope-request.ts'
-import { ENVELOPE_RESPONSE } from '../../../src/protocol/messages/envelope-response.ts'
+} from '../../../src/kafka/protocol/messages/create-topics-response.ts'
+import { DESCRIBE_ACLS_RESPONSE } from '../../../src/kafka/protocol/messages/describe-acls-response.ts'
+import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/kafka/protocol/messages/describe-quorum-response.ts'
+import { ENVELOPE_REQUEST } from '../../../src/kafka/protocol/messages/envelope-request.ts'
+import { ENVELOPE_RESPONSE } from '../../../src/kafka/protocol/messages/envelope-response.ts'
 import {
   ALTER_CONFIGS_REQUEST,
   type AlterConfigsRequest,
-} from '../../../src/protocol/messages/alter-configs-request.ts'
+} from '../../../src/kafka/protocol/messages/alter-configs-request.ts'
 import {
   ALTER_CONFIGS_RESPONSE,
   type AlterConfigsResponse,
-} from '../../../src/protocol/messages/alter-configs-response.ts'
-import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/incremental-alter-configs-response.ts'
-import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
-import { NO_BYTES } from '../../../src/protocol/reader.ts'
-import type { PartitionRecord } from '../../../src/protocol/messages/partition-record.ts'
+} from '../../../src/kafka/protocol/messages/alter-configs-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/kafka/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/kafka/protocol/messages/incremental-alter-configs-response.ts'
+import type { MetadataRecord } from '../../../src/kafka/protocol/messages/metadata-records.ts'
+import { NO_BYTES } from '../../../src/kafka/protocol/reader.ts'
+import type { PartitionRecord } from '../../../src/kafka/protocol/messages/partition-record.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { fakeController } from './fake-controller.ts'
 

@@ -1,14 +1,14 @@
 import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
-import type { Message } from '../../../src/protocol/message.ts'
-import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
-import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
+import { readRequestStart, writeResponse } from '../../../src/kafka/protocol/frame.ts'
+import type { Message } from '../../../src/kafka/protocol/message.ts'
+import { API_VERSIONS_REQUEST } from '../../../src/kafka/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../../src/kafka/protocol/messages/api-versions-response.ts'
+import { FETCH_REQUEST } from '../../../src/kafka/protocol/messages/fetch-request.ts'
 import {
   FETCH_RESPONSE,
   type PartitionData,
-} from '../../../src/protocol/messages/fetch-response.ts'
+} from '../../../src/kafka/protocol/messages/fetch-response.ts'
 import type { MiniController } from './mini-controller.ts'
 
 interface Exchange<Request, Response> {

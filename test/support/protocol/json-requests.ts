@@ -1,5 +1,5 @@
-import { APIS, type ApiName } from '../../../src/protocol/api-keys.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { APIS, type ApiName } from '../../../src/kafka/protocol/api-keys.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { protocolMessages } from './messages.ts'
 import type { RawClient } from '../server/raw-client.ts'

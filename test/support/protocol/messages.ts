@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { Message } from '../../../src/protocol/message.ts'
+import type { Message } from '../../../src/kafka/protocol/message.ts'
 
-const DIR = new URL('../../../src/protocol/messages/', import.meta.url)
+const DIR = new URL('../../../src/kafka/protocol/messages/', import.meta.url)
 
 function isMessage(value: unknown): value is Message<unknown> {
   return typeof value === 'object' && value !== null && 'flexibleFrom' in value && 'read' in value

@@ -2,8 +2,12 @@ import { createHash, createHmac } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { createServer } from 'node:tls'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
-import { API_VERSIONS, SASL_AUTHENTICATE, SASL_HANDSHAKE } from '../../../src/client/exchanges.ts'
-import { readRequestStart } from '../../../src/protocol/frame.ts'
+import {
+  API_VERSIONS,
+  SASL_AUTHENTICATE,
+  SASL_HANDSHAKE,
+} from '../../../src/kafka/client/exchanges.ts'
+import { readRequestStart } from '../../../src/kafka/protocol/frame.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import { served } from '../kafka/peer.ts'
 import { source } from '../mirrored.ts'

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import Read from '../../../src/commands/read.ts'
-import { unpackedFixture } from '../folders/unpacked.ts'
+import { unpackedFixture } from '../dirs/unpacked.ts'
 import { type CommandRun, runCommand } from '../run-command.ts'
 
 export const TIERED_SETS = [

@@ -1,12 +1,12 @@
-import { writeRequest } from '../../../src/protocol/frame.ts'
-import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
+import { writeRequest } from '../../../src/kafka/protocol/frame.ts'
+import { FETCH_REQUEST } from '../../../src/kafka/protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../../src/kafka/protocol/messages/fetch-response.ts'
 import {
   PRODUCE_REQUEST,
   type ProduceRequest,
-} from '../../../src/protocol/messages/produce-request.ts'
-import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
-import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+} from '../../../src/kafka/protocol/messages/produce-request.ts'
+import { PRODUCE_RESPONSE } from '../../../src/kafka/protocol/messages/produce-response.ts'
+import { ZERO_UUID } from '../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import type { RawClient } from './raw-client.ts'

@@ -1,5 +1,5 @@
-import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../src/protocol/messages/consumer-protocol-assignment.ts'
-import { ProtocolWriter } from '../../../src/protocol/writer.ts'
+import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../src/kafka/protocol/messages/consumer-protocol-assignment.ts'
+import { ProtocolWriter } from '../../../src/kafka/protocol/writer.ts'
 import type { GroupHarness } from './group-harness.ts'
 
 /** What the harness's classic members subscribe to. */

@@ -1,5 +1,8 @@
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import type { MetadataImage, MetadataStore } from '../../../src/internal-topics/metadata/image.ts'
+import { OFFSETS_TOPIC } from '../../../src/kafka/internal-topics/internal-topics.ts'
+import type {
+  MetadataImage,
+  MetadataStore,
+} from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
@@ -8,7 +11,7 @@ import type {
   HeartbeatRequest,
 } from '../../../src/server/groups/consumer/membership.ts'
 import { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
-import type { JoinRequest } from '../../../src/server/groups/membership.ts'
+import type { JoinRequest } from '../../../src/server/groups/classic-membership.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
 import { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
@@ -17,7 +20,7 @@ import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { LogManager, type ConfigProperties } from '../../../src/storage/index.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { ManualClock } from '../manual-clock.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 
 /** A coordinator over its own log directory, with a clock that the test controls. */
 export class GroupHarness {

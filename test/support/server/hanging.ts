@@ -4,7 +4,7 @@ import {
   OPERATIONS,
   PATTERNS,
   RESOURCES,
-} from '../../../src/internal-topics/metadata/access-control-list.ts'
+} from '../../../src/kafka/internal-topics/metadata/access-control-list.ts'
 import { callJson, errorsOf, type JsonObject } from '../protocol/json-requests.ts'
 import type { RawClient } from './raw-client.ts'
 

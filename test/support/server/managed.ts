@@ -1,7 +1,7 @@
 /** Makes a test broker treat configs as managed services do. */
 import { onTestFinished, vi } from 'vitest'
-import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/client/exchanges.ts'
-import { NodeConnection } from '../../../src/client/node-connection.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/kafka/client/exchanges.ts'
+import { NodeConnection } from '../../../src/kafka/client/node-connection.ts'
 import type { ErrorName } from '../../../src/base/error-codes.ts'
 import type { Broker } from '../../../src/server/index.ts'
 

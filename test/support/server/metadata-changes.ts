@@ -1,5 +1,8 @@
 import * as fc from 'fast-check'
-import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+} from '../../../src/kafka/internal-topics/metadata/image.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 
 /** A change drawn without looking at the image; {@link changeFor} makes one of it that fits. */

@@ -2,9 +2,9 @@ import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import {
   type CoordinatorRecord,
   writeGroupRecord,
-} from '../../../src/protocol/coordinator-record.ts'
-import type { GroupRecord } from '../../../src/protocol/messages/group-records.ts'
-import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
+} from '../../../src/kafka/protocol/coordinator-record.ts'
+import type { GroupRecord } from '../../../src/kafka/protocol/messages/group-records.ts'
+import type { CommitRequest } from '../../../src/server/groups/offset-manager.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { GroupHarness } from './group-harness.ts'
 

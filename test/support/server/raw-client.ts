@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { readResponse, writeRequest } from '../../../src/protocol/frame.ts'
-import type { Message } from '../../../src/protocol/message.ts'
-import { SASL_AUTHENTICATE_REQUEST } from '../../../src/protocol/messages/sasl-authenticate-request.ts'
-import { SASL_AUTHENTICATE_RESPONSE } from '../../../src/protocol/messages/sasl-authenticate-response.ts'
-import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'
-import { SASL_HANDSHAKE_RESPONSE } from '../../../src/protocol/messages/sasl-handshake-response.ts'
+import { readResponse, writeRequest } from '../../../src/kafka/protocol/frame.ts'
+import type { Message } from '../../../src/kafka/protocol/message.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../../../src/kafka/protocol/messages/sasl-authenticate-request.ts'
+import { SASL_AUTHENTICATE_RESPONSE } from '../../../src/kafka/protocol/messages/sasl-authenticate-response.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../../src/kafka/protocol/messages/sasl-handshake-request.ts'
+import { SASL_HANDSHAKE_RESPONSE } from '../../../src/kafka/protocol/messages/sasl-handshake-response.ts'
 
 /** A connection to a broker that sends any request, right or wrong, and reads frames. */
 export class RawClient {

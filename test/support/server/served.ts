@@ -1,7 +1,7 @@
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../cleanup.ts'
 import { RawClient } from './raw-client.ts'
-import { temporaryDir } from '../folders/temporary.ts'
+import { temporaryDir } from '../dirs/temporary.ts'
 
 /** A broker on its own directory that ends with the test. */
 export async function served(options: Partial<BrokerOptions> = {}): Promise<Broker> {

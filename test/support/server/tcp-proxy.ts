@@ -1,5 +1,5 @@
 import { connect, createServer, type Socket } from 'node:net'
-import { FRAME_SIZE_BYTES, readRequestStart } from '../../../src/protocol/frame.ts'
+import { FRAME_SIZE_BYTES, readRequestStart } from '../../../src/kafka/protocol/frame.ts'
 import { listenForTest } from './listening.ts'
 
 export interface TcpProxy {

@@ -12,7 +12,7 @@ import {
   DURATION_PARTS,
   logicalTypeOfBytes,
   scaleOf,
-} from '../../decode/avro-schema.ts'
+} from '../../decode/avro/simplified-schema.ts'
 import { checkScale, decimalText, MAX_SCALE } from '../../decode/decimal-text.ts'
 import type { JsonNodes } from '../json-nodes.ts'
 import { withPathStep, Mismatch } from '../mismatch.ts'

@@ -4,7 +4,7 @@
  * chooses its branch.
  */
 import { hasEscapes } from '../../../base/text/json-scan.ts'
-import type { AvroObject } from '../../decode/avro-schema.ts'
+import type { AvroObject } from '../../decode/avro/simplified-schema.ts'
 import { findSmallInteger, floatOf, sizedIntegerOf } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
 import { uuidOf } from './binary.ts'

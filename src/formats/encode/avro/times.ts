@@ -3,9 +3,9 @@
  * Debezium declare with `connect.name`. A numeric field accepts both its stored number and text in
  * ISO 8601.
  */
-import type { TimeType } from '../../../sources/read/time-type.ts'
-import type { AvroObject } from '../../decode/avro-schema.ts'
-import { findAvroTime, findConnectTime } from '../../decode/logical-types.ts'
+import type { TimeType } from '../../../read/where/time-type.ts'
+import type { AvroObject } from '../../decode/avro/simplified-schema.ts'
+import { findAvroTime, findConnectTime } from '../../decode/types/logical-types.ts'
 import { parseScaledDecimal } from '../numbers.ts'
 import { findPlainTime } from '../plain-times.ts'
 import { checkTimeFormat, checkUnit, type Rfc3339Format } from '../time-checks.ts'

@@ -4,7 +4,7 @@
  * (formats/encode/given-value.ts).
  */
 import { memoized } from '../../../base/collections/memoized.ts'
-import { quotedList } from '../../input/record.ts'
+import { quotedList } from '../../input/record-groups.ts'
 import { typesNamedInRecord, typesNamed } from '../given-value.ts'
 import type { JsonNodeKind } from '../json-nodes.ts'
 import { Mismatch } from '../mismatch.ts'

@@ -1,8 +1,8 @@
 import { Reader } from '../../../base/bytes/reader.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
-import type { AvroType } from '../../../schema-types/avro/parse.ts'
-import { parseSchema } from '../../../schema-types/parsed-schema.ts'
-import type { Schema } from '../../../schema-types/schema.ts'
+import type { AvroType } from '../../../kafka/schema-types/avro/parse.ts'
+import { parseSchema } from '../../../kafka/schema-types/parse-schema.ts'
+import type { Schema } from '../../../kafka/schema-types/schema.ts'
 import { type FindTagged, type IsTagged, TAGS } from './tags.ts'
 
 /**

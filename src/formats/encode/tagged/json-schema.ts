@@ -1,6 +1,6 @@
-import type { JsonNode } from '../../../schema-types/json/parse.ts'
-import { parseSchema } from '../../../schema-types/parsed-schema.ts'
-import type { Schema } from '../../../schema-types/schema.ts'
+import type { JsonNode } from '../../../kafka/schema-types/json/parse.ts'
+import { parseSchema } from '../../../kafka/schema-types/parse-schema.ts'
+import type { Schema } from '../../../kafka/schema-types/schema.ts'
 import { type FindTagged, type IsTagged, TAGS } from './tags.ts'
 
 /** The keywords whose subschemas describe the same value as the schema that has them. */

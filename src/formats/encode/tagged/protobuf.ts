@@ -1,11 +1,11 @@
 import type protobuf from 'protobufjs'
 import { memoized } from '../../../base/collections/memoized.ts'
-import { parseSchema } from '../../../schema-types/parsed-schema.ts'
-import type { LinkedFile } from '../../../schema-types/protobuf/compare.ts'
-import type { ProtoMessage, Option, Scope } from '../../../schema-types/protobuf/model.ts'
-import type { Schema } from '../../../schema-types/schema.ts'
-import { readIndexes } from '../../decode/protobuf-indexes.ts'
-import { ProtobufMessages } from '../../decode/protobuf-messages.ts'
+import { parseSchema } from '../../../kafka/schema-types/parse-schema.ts'
+import type { LinkedFile } from '../../../kafka/schema-types/protobuf/compare.ts'
+import type { ProtoMessage, Option, Scope } from '../../../kafka/schema-types/protobuf/model.ts'
+import type { Schema } from '../../../kafka/schema-types/schema.ts'
+import { readIndexes } from '../../decode/protobuf/indexes.ts'
+import { ProtobufMessages } from '../../decode/protobuf/messages.ts'
 import { type FindTagged, type IsTagged, reachableSchemas } from './tags.ts'
 
 /**

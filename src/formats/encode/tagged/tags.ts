@@ -3,8 +3,8 @@
  * kafkats cannot run such rules, so an append must find and refuse the values that they would
  * change. This file has the parts of that search that Avro, Protobuf and JSON Schema share.
  */
-import { isRecord } from '../../../schema-types/is-record.ts'
-import type { Schema } from '../../../schema-types/schema.ts'
+import { isRecord } from '../../../kafka/schema-types/is-record.ts'
+import type { Schema } from '../../../kafka/schema-types/schema.ts'
 import type { Mismatch } from '../mismatch.ts'
 
 /** The property that holds the tags of a field in Avro and JSON Schema. */

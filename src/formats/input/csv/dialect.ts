@@ -4,11 +4,11 @@
  * skipped.
  */
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import type { ColumnChoice } from '../columns.ts'
+import type { ColumnChoice } from '../column-layout.ts'
 import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
-import { InvalidLineError } from '../record.ts'
+import { InvalidLineError } from '../record-groups.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
-import type { CsvSyntax } from './fields.ts'
+import type { CsvSyntax } from './row-scanner.ts'
 import { findHeader, fits, isEvidentHeader, isProse } from './header.ts'
 import { sampleOf, type SampleRow } from './sample.ts'
 

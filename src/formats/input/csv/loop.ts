@@ -1,13 +1,13 @@
 /**
  * The fast path of the CSV reader: a loop in WebAssembly (`packages/loops/csv.c`) that scans
- * ordinary rows and can write their JSON. The scanner in TypeScript (formats/input/csv/fields.ts)
+ * ordinary rows and can write their JSON. The scanner in TypeScript (formats/input/csv/row-scanner.ts)
  * handles every row that the loop declines.
  */
 import { Views } from '../../../base/bytes/views.ts'
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
-import { findLoops, type Loops } from '../../../base/platform/loops.ts'
+import { findLoops, type Loops } from '../../../base/platform/wasm-loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
-import { type CsvRowScanner, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
+import { type CsvRowScanner, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './row-scanner.ts'
 
 /**
  * The functions that `csv.c` exports. All but `csvScan` and `csvJsonBytes` return addresses in its

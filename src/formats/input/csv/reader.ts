@@ -2,8 +2,8 @@ import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { type InputField, type InputTable, VALUE } from '../../../records/input-table.ts'
 import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
-import { distinctNames } from '../names.ts'
-import { atLine, InvalidLineError, quotedExcerpt } from '../record.ts'
+import { distinctNames } from '../distinct-names.ts'
+import { atLine, InvalidLineError, quotedExcerpt } from '../record-groups.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
@@ -18,7 +18,7 @@ import {
   delimiterNameOf,
   dialectOf,
 } from './dialect.ts'
-import { CsvRowScanner, INCOMPLETE_ROW } from './fields.ts'
+import { CsvRowScanner, INCOMPLETE_ROW } from './row-scanner.ts'
 import {
   beginsWithUnits,
   findDataInHeader,

@@ -5,7 +5,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
-import { CsvRowScanner, type CsvSyntax, INCOMPLETE_ROW } from './fields.ts'
+import { CsvRowScanner, type CsvSyntax, INCOMPLETE_ROW } from './row-scanner.ts'
 
 const MAX_ROWS = 100
 const MAX_BLANK_ROWS = 10_000

@@ -1,5 +1,5 @@
 import { asBuffer } from '../../../base/bytes/views.ts'
-import type { CsvRowScanner } from './fields.ts'
+import type { CsvRowScanner } from './row-scanner.ts'
 import { isFormattedNumber } from './header.ts'
 
 const TOTAL = /^(?:(?:sub|grand )?totals?|sum):?$/i

@@ -4,7 +4,7 @@
  * loop declines.
  */
 import { Views } from '../../../base/bytes/views.ts'
-import { findLoops, type Loops } from '../../../base/platform/loops.ts'
+import { findLoops, type Loops } from '../../../base/platform/wasm-loops.ts'
 import type { InputField, InputTable } from '../../../records/input-table.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'

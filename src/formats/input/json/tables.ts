@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { atLine, withInputName } from '../record.ts'
+import { atLine, withInputName } from '../record-groups.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { TimeColumn } from '../time-column.ts'
 import { withValueColumn } from '../value-column.ts'

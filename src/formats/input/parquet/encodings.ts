@@ -2,7 +2,7 @@ import type { Encoding, SchemaElement } from 'hyparquet'
 import { deltaBinaryUnpack } from 'hyparquet/src/delta.js'
 import { readVarInt } from 'hyparquet/src/thrift.js'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
-import { RleDecoder } from './runs.ts'
+import { RleDecoder } from './rle-decoder.ts'
 import { type ThriftReader, readerOf } from '../../parquet/thrift.ts'
 
 /**

@@ -4,7 +4,7 @@ import { getMaxDefinitionLevel, getMaxRepetitionLevel } from 'hyparquet/src/sche
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { CODECS } from '../../parquet/codecs.ts'
 import { dictionaryOf, type NextValue, type ValueAt, valuesOf } from './encodings.ts'
-import { RleDecoder } from './runs.ts'
+import { RleDecoder } from './rle-decoder.ts'
 import type { ColumnDecoder } from './values.ts'
 
 /** A Parquet page as it is stored in the file, still compressed. */

@@ -6,7 +6,7 @@
  *   {"index_columns":[{"kind":"range","name":"id","start":101,"stop":104,"step":1}]}
  */
 import type { FileMetaData } from 'hyparquet'
-import { isRecord } from '../../../schema-types/is-record.ts'
+import { isRecord } from '../../../kafka/schema-types/is-record.ts'
 
 export interface RangeIndex {
   readonly name: string

@@ -6,7 +6,7 @@
  * Spark: sql/types/DataType.scala
  */
 import type { FileMetaData, SchemaTree } from 'hyparquet'
-import { isRecord } from '../../../schema-types/is-record.ts'
+import { isRecord } from '../../../kafka/schema-types/is-record.ts'
 import { findListElement } from './lists.ts'
 import { findVariantMetadata } from './variant.ts'
 

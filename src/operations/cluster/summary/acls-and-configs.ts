@@ -1,13 +1,13 @@
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import { DESCRIBE_CONFIGS } from '../../../client/exchanges.ts'
-import { refusal } from '../../../client/refusal.ts'
-import { RESOURCE_TYPES } from '../../../internal-topics/metadata/state.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { DESCRIBE_CONFIGS } from '../../../kafka/client/exchanges.ts'
+import { refusal } from '../../../kafka/client/refusal.ts'
+import { RESOURCE_TYPES } from '../../../kafka/internal-topics/metadata/metadata-state.ts'
 import {
   PATTERNS,
   type Resource,
   RESOURCES,
-} from '../../../internal-topics/metadata/access-control-list.ts'
+} from '../../../kafka/internal-topics/metadata/access-control-list.ts'
 import { aclSummaries, type AclSummary } from '../../summary/acls.ts'
 import {
   brokerConfig,

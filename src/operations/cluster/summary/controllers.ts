@@ -1,10 +1,10 @@
 import { BrokerUnreachableError } from '../../../base/errors.ts'
 import type { ClusterMetadata } from '../../summary/metadata.ts'
 import { parseHostPort } from '../../../base/text/host-port.ts'
-import { type ClusterClientOptions, reworded } from '../../../client/cluster.ts'
-import { MetadataObserver } from '../../../client/metadata-observer.ts'
-import { protocolMismatch } from '../../../client/protocol-mismatch.ts'
-import { resolveSettings } from '../../../client/resolve-settings.ts'
+import { type ClusterClientOptions, reworded } from '../../../kafka/client/cluster.ts'
+import { MetadataObserver } from '../../../kafka/client/metadata-observer.ts'
+import { protocolMismatch } from '../../../kafka/client/protocol-mismatch.ts'
+import { resolveSettings } from '../../../kafka/client/resolve-settings.ts'
 
 /**
  * Reads the metadata log of a running cluster up to its last committed record.

@@ -3,11 +3,14 @@
  * form for classic, consumer, share and Streams groups.
  */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
-import { embeddedMessage, type ReplayedGroup } from '../../../internal-topics/groups/replay.ts'
-import type { GroupMember } from '../../summary/groups.ts'
-import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../protocol/messages/consumer-protocol-assignment.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import { refusal } from '../../../client/refusal.ts'
+import {
+  embeddedMessage,
+  type ReplayedGroup,
+} from '../../../kafka/internal-topics/groups/replay.ts'
+import type { GroupMember } from '../../groups/list-groups.ts'
+import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../kafka/protocol/messages/consumer-protocol-assignment.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { refusal } from '../../../kafka/client/refusal.ts'
 import {
   CONSUMER_GROUP_DESCRIBE,
   DESCRIBE_GROUPS,
@@ -16,7 +19,7 @@ import {
   SHARE_GROUP_DESCRIBE,
   STREAMS_GROUP_DESCRIBE,
 } from './exchanges.ts'
-import type { PartitionId } from '../../../client/place.ts'
+import type { PartitionId } from '../../../kafka/client/partition-id.ts'
 
 /** A group, and the broker that coordinates it. */
 export interface LocatedGroup {

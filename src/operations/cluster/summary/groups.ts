@@ -1,15 +1,19 @@
 import { KafkatsError } from '../../../base/errors.ts'
-import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber } from '../../../kafka/internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
-import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'
-import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
+import { type GroupOffset, type GroupSummary, totalLag } from '../../groups/list-groups.ts'
+import {
+  type Cluster,
+  type ClusterClientOptions,
+  withCluster,
+} from '../../../kafka/client/cluster.ts'
 import {
   type GroupWithCoordinator,
   listClusterGroups,
   offlineCoordinators,
-} from '../../../client/group-listing.ts'
-import { clusterError } from '../../../client/refusal.ts'
-import { findCoordinator } from '../../../client/group-coordinator.ts'
+} from '../../../kafka/client/group-listing.ts'
+import { clusterError } from '../../../kafka/client/refusal.ts'
+import { findCoordinator } from '../../../kafka/client/group-coordinator.ts'
 import {
   describeGroup,
   type LocatedGroup,
@@ -23,8 +27,8 @@ import {
   type ListedOffsets,
   listOffsets,
   LOG_START,
-} from '../../../client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
+} from '../../../kafka/client/list-offsets.ts'
+import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
 import { partitionIdsOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly LocatedGroup['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']

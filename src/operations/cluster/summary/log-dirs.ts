@@ -4,11 +4,11 @@ import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../../../base/errors.ts'
 import { clearTimeout, setTimeout } from '../../../base/platform/timers.ts'
 import { escapeLine } from '../../../base/text/escape.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import { refusal } from '../../../client/refusal.ts'
-import type { DescribeLogDirsResult } from '../../../protocol/messages/describe-log-dirs-response.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { refusal } from '../../../kafka/client/refusal.ts'
+import type { DescribeLogDirsResult } from '../../../kafka/protocol/messages/describe-log-dirs-response.ts'
 import type { TopicPartition } from '../../../storage/index.ts'
-import type { MeasuringObstacle } from '../../summary/omissions.ts'
+import type { MeasuringObstacle } from '../../summary/replica-size-notes.ts'
 import type {
   ReplicaAssignment,
   SizedBroker,

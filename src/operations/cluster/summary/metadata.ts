@@ -1,25 +1,29 @@
-import { byPartitionName } from '../../../client/by-partition-name.ts'
-import { isTopicFailure } from '../../../client/catalog.ts'
+import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
+import { isTopicFailure } from '../../../kafka/client/catalog.ts'
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../../base/errors.ts'
-import { isKafkaInternalTopic } from '../../../internal-topics/internal-topics.ts'
+import { isKafkaInternalTopic } from '../../../kafka/internal-topics/internal-topics.ts'
 import type { MetadataParts, MetadataSummary } from '../../summary/metadata.ts'
-import type { Cursor } from '../../../protocol/messages/describe-topic-partitions-request.ts'
-import type { DescribeTopicPartitionsResponsePartition } from '../../../protocol/messages/describe-topic-partitions-response.ts'
-import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
+import type { Cursor } from '../../../kafka/protocol/messages/describe-topic-partitions-request.ts'
+import type { DescribeTopicPartitionsResponsePartition } from '../../../kafka/protocol/messages/describe-topic-partitions-response.ts'
+import {
+  type Cluster,
+  type ClusterClientOptions,
+  withCluster,
+} from '../../../kafka/client/cluster.ts'
 import {
   API_VERSIONS,
   API_VERSIONS_QUERY,
   DESCRIBE_CLUSTER,
   type Exchange,
-} from '../../../client/exchanges.ts'
+} from '../../../kafka/client/exchanges.ts'
 import {
   DESCRIBE_QUORUM,
   DESCRIBE_TOPIC_PARTITIONS,
   LIST_PARTITION_REASSIGNMENTS,
 } from './exchanges.ts'
 import { readTopics } from './partitions.ts'
-import { clusterError, refusal } from '../../../client/refusal.ts'
+import { clusterError, refusal } from '../../../kafka/client/refusal.ts'
 import { aclsOfCluster, configsOfCluster } from './acls-and-configs.ts'
 
 /** The endpoint type of brokers in a DescribeCluster request. */

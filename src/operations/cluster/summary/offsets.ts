@@ -1,8 +1,8 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
 import type { PartitionOffsets } from '../../summary/offsets.ts'
-import { type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
-import { partitionsOfTopic } from '../../../client/topic-partition.ts'
+import { type ClusterClientOptions, withCluster } from '../../../kafka/client/cluster.ts'
+import { partitionsOfTopic } from '../../../kafka/client/cluster-partition.ts'
 import {
   HIGH_WATERMARK,
   LAST_STABLE,
@@ -12,8 +12,8 @@ import {
   LOG_END,
   LOG_START,
   type OffsetTarget,
-} from '../../../client/list-offsets.ts'
-import { nameOfPartition } from '../../../client/place.ts'
+} from '../../../kafka/client/list-offsets.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { partitionIdsOf, readTopics } from './partitions.ts'
 
 /**

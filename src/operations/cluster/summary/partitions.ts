@@ -1,11 +1,11 @@
-import { byTopic } from '../../../internal-topics/internal-topics.ts'
+import { byTopic } from '../../../kafka/internal-topics/internal-topics.ts'
 import type {
   MetadataResponse,
   MetadataResponseTopic,
-} from '../../../protocol/messages/metadata-response.ts'
-import { readAllMetadata } from '../../../client/catalog.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import type { PartitionId } from '../../../client/place.ts'
+} from '../../../kafka/protocol/messages/metadata-response.ts'
+import { readAllMetadata } from '../../../kafka/client/catalog.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import type { PartitionId } from '../../../kafka/client/partition-id.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 

@@ -1,8 +1,8 @@
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import { performance } from '../../../base/platform/timers.ts'
-import { isKafkaInternalTopic } from '../../../internal-topics/internal-topics.ts'
-import { isTiered } from '../../../internal-topics/placement/tiering.ts'
+import { isKafkaInternalTopic } from '../../../kafka/internal-topics/internal-topics.ts'
+import { isTiered } from '../../../kafka/internal-topics/placement/tiering.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors } from '../../../sources/operation.ts'
 import { RecordCount, TimeSpan } from '../../summary/record-count.ts'
@@ -11,12 +11,16 @@ import {
   type ListedTopic,
   type ListTopicsOptions,
 } from '../../summary/topics.ts'
-import { BatchFetcher } from '../../../client/batch-fetcher.ts'
-import { readSettings, type TopicSetting } from '../../../client/catalog.ts'
-import { type Cluster, type ClusterClientOptions, withCluster } from '../../../client/cluster.ts'
-import { TopicFetcher } from '../../../client/topic-fetcher.ts'
-import { topicLeadersIn } from '../../../client/topic-leaders.ts'
-import { ClusterPartition } from '../../../client/topic-partition.ts'
+import { BatchFetcher } from '../../../kafka/client/batch-fetcher.ts'
+import { readSettings, type TopicSetting } from '../../../kafka/client/catalog.ts'
+import {
+  type Cluster,
+  type ClusterClientOptions,
+  withCluster,
+} from '../../../kafka/client/cluster.ts'
+import { TopicFetcher } from '../../../kafka/client/topic-fetcher.ts'
+import { topicLeadersIn } from '../../../kafka/client/topic-leaders.ts'
+import { ClusterPartition } from '../../../kafka/client/cluster-partition.ts'
 import {
   replicasOn,
   type ReplicatedSize,
@@ -37,10 +41,10 @@ import {
   LOG_START,
   type OffsetTarget,
   NEWEST,
-} from '../../../client/list-offsets.ts'
-import { nameOfPartition } from '../../../client/place.ts'
+} from '../../../kafka/client/list-offsets.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { type NamedTopic, partitionIdsOf, readTopics } from './partitions.ts'
-import { clusterError, unlessRefused } from '../../../client/refusal.ts'
+import { clusterError, unlessRefused } from '../../../kafka/client/refusal.ts'
 
 /**
  * The most bytes that are fetched to count records, for all topics together. A broker does not know

@@ -5,9 +5,9 @@
  */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerRefusedError, KafkatsError } from '../../../base/errors.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import { nameOfPartition } from '../../../client/place.ts'
-import { clusterError, refusal } from '../../../client/refusal.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
+import { clusterError, refusal } from '../../../kafka/client/refusal.ts'
 import { askCoordinators } from './coordinators.ts'
 import { type ExaminedTransaction, examinedBy, untilSettled, recheckAtLeaders } from './examine.ts'
 import { inRequests, WRITE_TXN_MARKERS } from './exchanges.ts'

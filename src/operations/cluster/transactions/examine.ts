@@ -1,6 +1,6 @@
 import { KafkatsError } from '../../../base/errors.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import type { TransactionState } from '../../../protocol/messages/describe-transactions-response.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import type { TransactionState } from '../../../kafka/protocol/messages/describe-transactions-response.ts'
 import { askCoordinators, type CoordinatorAnswer } from './coordinators.ts'
 import { describeAgain, producerKeyOf, type PartitionProducer } from './producers.ts'
 

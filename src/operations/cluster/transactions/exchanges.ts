@@ -1,16 +1,16 @@
 /**
  * The APIs with which hanging transactions are found and aborted (KIP-664). Kafka 3.0 has them all.
  * Each is an exchange: a request, its response, and the versions in which they may be sent
- * (client/exchanges.ts).
+ * (kafka/client/exchanges.ts).
  */
-import { DESCRIBE_PRODUCERS_REQUEST } from '../../../protocol/messages/describe-producers-request.ts'
-import { DESCRIBE_PRODUCERS_RESPONSE } from '../../../protocol/messages/describe-producers-response.ts'
-import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../protocol/messages/describe-transactions-request.ts'
-import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../../protocol/messages/describe-transactions-response.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../../protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../../protocol/messages/list-transactions-response.ts'
-import { WRITE_TXN_MARKERS_REQUEST } from '../../../protocol/messages/write-txn-markers-request.ts'
-import { WRITE_TXN_MARKERS_RESPONSE } from '../../../protocol/messages/write-txn-markers-response.ts'
+import { DESCRIBE_PRODUCERS_REQUEST } from '../../../kafka/protocol/messages/describe-producers-request.ts'
+import { DESCRIBE_PRODUCERS_RESPONSE } from '../../../kafka/protocol/messages/describe-producers-response.ts'
+import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../kafka/protocol/messages/describe-transactions-request.ts'
+import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../../kafka/protocol/messages/describe-transactions-response.ts'
+import { LIST_TRANSACTIONS_REQUEST } from '../../../kafka/protocol/messages/list-transactions-request.ts'
+import { LIST_TRANSACTIONS_RESPONSE } from '../../../kafka/protocol/messages/list-transactions-response.ts'
+import { WRITE_TXN_MARKERS_REQUEST } from '../../../kafka/protocol/messages/write-txn-markers-request.ts'
+import { WRITE_TXN_MARKERS_RESPONSE } from '../../../kafka/protocol/messages/write-txn-markers-response.ts'
 
 export const DESCRIBE_PRODUCERS = {
   request: DESCRIBE_PRODUCERS_REQUEST,

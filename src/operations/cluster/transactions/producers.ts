@@ -1,10 +1,10 @@
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { KafkatsError } from '../../../base/errors.ts'
-import { askLeaders } from '../../../client/ask-leaders.ts'
-import { byPartitionName } from '../../../client/by-partition-name.ts'
-import type { Cluster } from '../../../client/cluster.ts'
-import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
-import { refusal } from '../../../client/refusal.ts'
+import { askLeaders } from '../../../kafka/client/ask-leaders.ts'
+import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
+import { refusal } from '../../../kafka/client/refusal.ts'
 import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
 
 /**

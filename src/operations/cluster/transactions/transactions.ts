@@ -7,17 +7,17 @@ import {
   metadataRequest,
   reworded,
   withCluster,
-} from '../../../client/cluster.ts'
-import { METADATA } from '../../../client/exchanges.ts'
+} from '../../../kafka/client/cluster.ts'
+import { METADATA } from '../../../kafka/client/exchanges.ts'
 import {
   HIGH_WATERMARK,
   LAST_STABLE,
   type ListedOffsets,
   listOffsets,
-} from '../../../client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../../client/place.ts'
-import { partitionsOfTopic } from '../../../client/topic-partition.ts'
-import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+} from '../../../kafka/client/list-offsets.ts'
+import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
+import { partitionsOfTopic } from '../../../kafka/client/cluster-partition.ts'
+import { OFFSETS_TOPIC } from '../../../kafka/internal-topics/internal-topics.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
 import { partitionIdsOf as placesOfTopic, readTopics } from '../summary/partitions.ts'

@@ -3,8 +3,8 @@
  * from. It creates new members, checks member epochs, and lets a returning static member replace
  * its predecessor.
  */
-import type { Assignment } from '../../../assignors/assignment.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { Assignment } from '../../../kafka/assignors/assignment.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { ConsumerGroup } from './group.ts'
 import { checkMemberEpoch } from './heartbeat-check.ts'
 import { STATIC_LEAVE_EPOCH, newMember, patternOf, type ConsumerMember } from './member.ts'

@@ -2,9 +2,9 @@
  * The part of the consumer protocol (KIP-848) that a heartbeat and a classic member's join share:
  * updating the group epoch and the target assignment, and reconciling the member with its target.
  */
-import { type Assignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+import { type Assignment, NOTHING_ASSIGNED } from '../../../kafka/assignors/assignment.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { Admitted } from './admission.ts'
 import type { ConsumerGroup } from './group.ts'
@@ -12,7 +12,7 @@ import { isSameCurrentAssignment, type ConsumerMember } from './member.ts'
 import { reconcile, type ReconciliationGoal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, currentAssignmentRecord } from './records.ts'
 import { membershipWith, metadataHashInSteps, type MembershipView } from './subscriptions.ts'
-import { computeTargets } from './target.ts'
+import { computeTargets } from './target-assignment.ts'
 
 /** A member's request, as the input of {@link advance}. */
 export interface MemberUpdate {

@@ -8,14 +8,14 @@ import {
   NOTHING_ASSIGNED,
   countAssignedPartitions,
   type Assignment,
-} from '../../../assignors/assignment.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+} from '../../../kafka/assignors/assignment.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import { messageOf } from '../../../base/platform/system-errors.ts'
 import type { Clock } from '../../scheduling/clock.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { mapInSteps, type Steps } from '../../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
-import { ClassicGroupMember, sizeOfProtocols } from '../member.ts'
+import { ClassicGroupMember, sizeOfProtocols } from '../classic-member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { readAssignment, readSubscription, writeAssignment } from './embedded-protocol.ts'
 import { ConsumerGroup } from './group.ts'

@@ -5,16 +5,16 @@
  *
  * Kafka: clients/consumer/internals/ConsumerProtocol.java
  */
-import type { Assignment } from '../../../assignors/assignment.ts'
-import { NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
-import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../protocol/messages/consumer-protocol-assignment.ts'
+import type { Assignment } from '../../../kafka/assignors/assignment.ts'
+import { NOTHING_ASSIGNED } from '../../../kafka/assignors/assignment.ts'
+import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../kafka/protocol/messages/consumer-protocol-assignment.ts'
 import {
   CONSUMER_PROTOCOL_SUBSCRIPTION,
   type ConsumerProtocolSubscription,
-} from '../../../protocol/messages/consumer-protocol-subscription.ts'
-import { ProtocolReader } from '../../../protocol/reader.ts'
-import { ProtocolWriter } from '../../../protocol/writer.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+} from '../../../kafka/protocol/messages/consumer-protocol-subscription.ts'
+import { ProtocolReader } from '../../../kafka/protocol/reader.ts'
+import { ProtocolWriter } from '../../../kafka/protocol/writer.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import {
   isLongName,
   isLongSubscription,

@@ -3,13 +3,13 @@ import {
   NOTHING_ASSIGNED,
   countAssignedPartitions,
   type Assignment,
-} from '../../../assignors/assignment.ts'
+} from '../../../kafka/assignors/assignment.ts'
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../base/collections/java-order.ts'
 import { performance } from '../../../base/platform/timers.ts'
 import { lastingCopy } from '../../../base/bytes/lasting-copy.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import { sizeOfProtocols } from '../member.ts'
-import { coordinatorHash } from '../../../internal-topics/coordinator-partition.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
+import { sizeOfProtocols } from '../classic-member.ts'
+import { coordinatorHash } from '../../../kafka/internal-topics/coordinator-partition.ts'
 import {
   LEAVE_EPOCH,
   MEMBER_STATES,

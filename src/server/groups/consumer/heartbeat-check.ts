@@ -1,5 +1,5 @@
-import { lookupIn, type Assignment } from '../../../assignors/assignment.ts'
-import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
+import { lookupIn, type Assignment } from '../../../kafka/assignors/assignment.ts'
+import type { ConsumerGroupHeartbeatRequest } from '../../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
 import {
   isLongName,
   isLongSubscription,

@@ -1,9 +1,9 @@
-import type { Assignment } from '../../../assignors/assignment.ts'
-import { isSameAssignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
+import type { Assignment } from '../../../kafka/assignors/assignment.ts'
+import { isSameAssignment, NOTHING_ASSIGNED } from '../../../kafka/assignors/assignment.ts'
 import { hashSetOrder, javaStringHash } from '../../../base/collections/java-order.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import { isTwoByteString } from '../../long-names.ts'
-import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'
+import type { ClassicMemberMetadata } from '../../../kafka/protocol/messages/consumer-group-member-metadata-value.ts'
 
 /**
  * How far a member has been reconciled with its target assignment. The values are those in its

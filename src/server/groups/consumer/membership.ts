@@ -2,14 +2,14 @@ import {
   type Assignment,
   isSameAssignment,
   countAssignedPartitions,
-} from '../../../assignors/assignment.ts'
+} from '../../../kafka/assignors/assignment.ts'
 import { randomUuid } from '../../../base/bytes/uuid.ts'
-import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { ConsumerGroupHeartbeatRequest } from '../../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { Clock } from '../../scheduling/clock.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
-import { leaveChunkSize } from '../leaving.ts'
+import { leaveChunkSize } from '../leave-chunks.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
 import { retryIfChanged, type Steps } from '../../../base/concurrency/steps.ts'

@@ -6,7 +6,7 @@
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { loadCodecLibrary } from '../../../records/codec-library.ts'
 import { parseUuid, UUID_BYTES } from '../../../base/bytes/uuid.ts'
-import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
+import type { TopicImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { eachInSteps, sortInSteps, type Steps } from '../../../base/concurrency/steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint

@@ -1,6 +1,6 @@
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { Clock } from '../../scheduling/clock.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { filterInSteps, retryIfChanged, type Steps } from '../../../base/concurrency/steps.ts'
 import { runSteps } from '../../../base/concurrency/run-steps.ts'
 import type { GroupTable } from '../table.ts'

@@ -1,4 +1,4 @@
-import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
+import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../kafka/assignors/assignment.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
 import { isReconciled } from './group.ts'
 import { MEMBER_STATES, type ConsumerMember } from './member.ts'

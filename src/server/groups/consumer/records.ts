@@ -1,11 +1,11 @@
-import type { Assignment } from '../../../assignors/assignment.ts'
+import type { Assignment } from '../../../kafka/assignors/assignment.ts'
 import {
   hashMapOrder,
   hashSetOrder,
   javaIntegerHash,
   javaUuidHash,
 } from '../../../base/collections/java-order.ts'
-import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerMember } from './member.ts'
 

@@ -1,5 +1,5 @@
 import type { BrokerConfig } from '../../config/broker-config.ts'
-import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
+import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { ConsumerGroupSettings } from './membership.ts'
 
 /**

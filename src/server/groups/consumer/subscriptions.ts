@@ -2,7 +2,7 @@
  * Computes which topics a consumer group subscribes to, and their metadata hash, for a change of
  * its members that has not been written yet.
  */
-import type { MetadataImage, TopicImage } from '../../../internal-topics/metadata/image.ts'
+import type { MetadataImage, TopicImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'

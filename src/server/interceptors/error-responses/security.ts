@@ -2,19 +2,19 @@
  * Builds the responses with which a test's interceptor fails a request with a chosen error.
  * server/interceptors/error-responses/index.ts collects those of all APIs.
  */
-import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../protocol/messages/alter-user-scram-credentials-request.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../protocol/messages/alter-user-scram-credentials-response.ts'
-import { CREATE_ACLS_REQUEST } from '../../../protocol/messages/create-acls-request.ts'
-import { CREATE_ACLS_RESPONSE } from '../../../protocol/messages/create-acls-response.ts'
-import { DELETE_ACLS_REQUEST } from '../../../protocol/messages/delete-acls-request.ts'
-import { DELETE_ACLS_RESPONSE } from '../../../protocol/messages/delete-acls-response.ts'
-import { DESCRIBE_ACLS_REQUEST } from '../../../protocol/messages/describe-acls-request.ts'
-import { DESCRIBE_ACLS_RESPONSE } from '../../../protocol/messages/describe-acls-response.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../protocol/messages/describe-user-scram-credentials-request.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../protocol/messages/describe-user-scram-credentials-response.ts'
-import { SASL_AUTHENTICATE_REQUEST } from '../../../protocol/messages/sasl-authenticate-request.ts'
-import { SASL_AUTHENTICATE_RESPONSE } from '../../../protocol/messages/sasl-authenticate-response.ts'
-import { NO_BYTES } from '../../../protocol/reader.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../kafka/protocol/messages/alter-user-scram-credentials-request.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../kafka/protocol/messages/alter-user-scram-credentials-response.ts'
+import { CREATE_ACLS_REQUEST } from '../../../kafka/protocol/messages/create-acls-request.ts'
+import { CREATE_ACLS_RESPONSE } from '../../../kafka/protocol/messages/create-acls-response.ts'
+import { DELETE_ACLS_REQUEST } from '../../../kafka/protocol/messages/delete-acls-request.ts'
+import { DELETE_ACLS_RESPONSE } from '../../../kafka/protocol/messages/delete-acls-response.ts'
+import { DESCRIBE_ACLS_REQUEST } from '../../../kafka/protocol/messages/describe-acls-request.ts'
+import { DESCRIBE_ACLS_RESPONSE } from '../../../kafka/protocol/messages/describe-acls-response.ts'
+import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../kafka/protocol/messages/describe-user-scram-credentials-request.ts'
+import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../kafka/protocol/messages/describe-user-scram-credentials-response.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../../../kafka/protocol/messages/sasl-authenticate-request.ts'
+import { SASL_AUTHENTICATE_RESPONSE } from '../../../kafka/protocol/messages/sasl-authenticate-response.ts'
+import { NO_BYTES } from '../../../kafka/protocol/reader.ts'
 import { failing } from './failure.ts'
 
 /** The error responses of the APIs of authentication, users and ACLs. */

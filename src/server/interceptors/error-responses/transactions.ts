@@ -2,28 +2,28 @@
  * Builds the responses with which a test's interceptor fails a request with a chosen error.
  * server/interceptors/error-responses/index.ts collects those of all APIs.
  */
-import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../protocol/messages/add-offsets-to-txn-request.ts'
-import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../protocol/messages/add-offsets-to-txn-response.ts'
+import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../kafka/protocol/messages/add-offsets-to-txn-request.ts'
+import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../kafka/protocol/messages/add-offsets-to-txn-response.ts'
 import {
   ADD_PARTITIONS_TO_TXN_REQUEST,
   type AddPartitionsToTxnRequest,
-} from '../../../protocol/messages/add-partitions-to-txn-request.ts'
+} from '../../../kafka/protocol/messages/add-partitions-to-txn-request.ts'
 import {
   ADD_PARTITIONS_TO_TXN_RESPONSE,
   type AddPartitionsToTxnResponse,
-} from '../../../protocol/messages/add-partitions-to-txn-response.ts'
-import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../protocol/messages/describe-transactions-request.ts'
-import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../../protocol/messages/describe-transactions-response.ts'
-import { END_TXN_REQUEST } from '../../../protocol/messages/end-txn-request.ts'
-import { END_TXN_RESPONSE } from '../../../protocol/messages/end-txn-response.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../../protocol/messages/init-producer-id-request.ts'
-import { INIT_PRODUCER_ID_RESPONSE } from '../../../protocol/messages/init-producer-id-response.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../../protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../../protocol/messages/list-transactions-response.ts'
-import { TXN_OFFSET_COMMIT_REQUEST } from '../../../protocol/messages/txn-offset-commit-request.ts'
-import { TXN_OFFSET_COMMIT_RESPONSE } from '../../../protocol/messages/txn-offset-commit-response.ts'
-import { WRITE_TXN_MARKERS_REQUEST } from '../../../protocol/messages/write-txn-markers-request.ts'
-import { WRITE_TXN_MARKERS_RESPONSE } from '../../../protocol/messages/write-txn-markers-response.ts'
+} from '../../../kafka/protocol/messages/add-partitions-to-txn-response.ts'
+import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../kafka/protocol/messages/describe-transactions-request.ts'
+import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../../kafka/protocol/messages/describe-transactions-response.ts'
+import { END_TXN_REQUEST } from '../../../kafka/protocol/messages/end-txn-request.ts'
+import { END_TXN_RESPONSE } from '../../../kafka/protocol/messages/end-txn-response.ts'
+import { INIT_PRODUCER_ID_REQUEST } from '../../../kafka/protocol/messages/init-producer-id-request.ts'
+import { INIT_PRODUCER_ID_RESPONSE } from '../../../kafka/protocol/messages/init-producer-id-response.ts'
+import { LIST_TRANSACTIONS_REQUEST } from '../../../kafka/protocol/messages/list-transactions-request.ts'
+import { LIST_TRANSACTIONS_RESPONSE } from '../../../kafka/protocol/messages/list-transactions-response.ts'
+import { TXN_OFFSET_COMMIT_REQUEST } from '../../../kafka/protocol/messages/txn-offset-commit-request.ts'
+import { TXN_OFFSET_COMMIT_RESPONSE } from '../../../kafka/protocol/messages/txn-offset-commit-response.ts'
+import { WRITE_TXN_MARKERS_REQUEST } from '../../../kafka/protocol/messages/write-txn-markers-request.ts'
+import { WRITE_TXN_MARKERS_RESPONSE } from '../../../kafka/protocol/messages/write-txn-markers-response.ts'
 import { failing, onPartitions } from './failure.ts'
 
 /** The error responses of the APIs of producer ids and transactions. */

@@ -3,7 +3,7 @@
  * metadata of its topic, appends a record and fetches it, until its parent sends a message.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ZERO_UUID } from '../../../../src/protocol/reader.ts'
+import { ZERO_UUID } from '../../../../src/kafka/protocol/reader.ts'
 import { AttackClient } from '../client.ts'
 import { FETCH, METADATA, PRODUCE } from '../exchanges.ts'
 import { batch, fetchOf, produceTo } from '../support/requests.ts'

@@ -5,14 +5,14 @@ import {
   OPERATIONS,
   PATTERNS,
   RESOURCES,
-} from '../../../../src/internal-topics/metadata/access-control-list.ts'
-import type { AccessControlEntryRecord } from '../../../../src/protocol/messages/access-control-entry-record.ts'
-import { DELETE_RECORDS_REQUEST } from '../../../../src/protocol/messages/delete-records-request.ts'
-import { DELETE_RECORDS_RESPONSE } from '../../../../src/protocol/messages/delete-records-response.ts'
-import type { FetchRequest } from '../../../../src/protocol/messages/fetch-request.ts'
-import type { MetadataRequest } from '../../../../src/protocol/messages/metadata-request.ts'
-import type { ProduceRequest } from '../../../../src/protocol/messages/produce-request.ts'
-import { ZERO_UUID } from '../../../../src/protocol/reader.ts'
+} from '../../../../src/kafka/internal-topics/metadata/access-control-list.ts'
+import type { AccessControlEntryRecord } from '../../../../src/kafka/protocol/messages/access-control-entry-record.ts'
+import { DELETE_RECORDS_REQUEST } from '../../../../src/kafka/protocol/messages/delete-records-request.ts'
+import { DELETE_RECORDS_RESPONSE } from '../../../../src/kafka/protocol/messages/delete-records-response.ts'
+import type { FetchRequest } from '../../../../src/kafka/protocol/messages/fetch-request.ts'
+import type { MetadataRequest } from '../../../../src/kafka/protocol/messages/metadata-request.ts'
+import type { ProduceRequest } from '../../../../src/kafka/protocol/messages/produce-request.ts'
+import { ZERO_UUID } from '../../../../src/kafka/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../../src/records/batch-builder.ts'
 import type { MiniController } from '../../../support/kafka/mini-controller.ts'
 import { AttackClient } from '../client.ts'

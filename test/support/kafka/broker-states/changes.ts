@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { writable } from '../../folders/writable.ts'
+import { writable } from '../../dirs/writable.ts'
 
 /**
  * Log directories on which a Kafka 4.1 starts, or does not, as test/interop/engine/broker-starts.test.ts sees it. `verify` must say

@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { walkMetadataFile } from '../../../../src/internal-topics/metadata/file.ts'
-import { writeMetadataRecord } from '../../../../src/protocol/metadata-record.ts'
+import { walkMetadataFile } from '../../../../src/kafka/internal-topics/metadata/walk-metadata-file.ts'
+import { writeMetadataRecord } from '../../../../src/kafka/protocol/metadata-record.ts'
 import { readMetadataRecord } from '../../one-record.ts'
 import type { Batch } from '../../../../src/records/batch.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../../../src/storage/index.ts'
@@ -17,9 +17,9 @@ import {
   yes,
 } from './changes.ts'
 import { snapshot } from './snapshots.ts'
-import { metadataBatch } from '../../../../src/internal-topics/metadata/kraft-control.ts'
-import { readMetadataLog } from '../../../../src/internal-topics/metadata/log.ts'
-import type { MetadataRecord } from '../../../../src/protocol/messages/metadata-records.ts'
+import { metadataBatch } from '../../../../src/kafka/internal-topics/metadata/kraft-control.ts'
+import { readMetadataLog } from '../../../../src/kafka/internal-topics/metadata/metadata-log.ts'
+import type { MetadataRecord } from '../../../../src/kafka/protocol/messages/metadata-records.ts'
 
 /** Takes the first batch with a record of a type out of the metadata log: its offsets are missing then. */
 export const without =

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { walkMetadataFile } from '../../../../src/internal-topics/metadata/file.ts'
-import { metadataBatch } from '../../../../src/internal-topics/metadata/kraft-control.ts'
+import { walkMetadataFile } from '../../../../src/kafka/internal-topics/metadata/walk-metadata-file.ts'
+import { metadataBatch } from '../../../../src/kafka/internal-topics/metadata/kraft-control.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../../../src/records/layout.ts'
 import { diskFileSystem, kraftSnapshotFileName } from '../../../../src/storage/index.ts'
 import {

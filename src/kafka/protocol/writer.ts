@@ -1,0 +1,373 @@
+import assert from 'node:assert/strict'
+import { textBytes, Writer } from '../../base/bytes/writer.ts'
+import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
+import { checkVersion, type MessageShape } from './message-shape.ts'
+
+const MAX_STRING_BYTES = 0x7fff
+const UUID_BYTES = 16
+const TAG_CAPACITY = 64
+/**
+ * The spare capacity of the buffer for a piece, because the last element of a piece ends beyond the
+ * piece size.
+ */
+const ROOM_BYTES = 1024
+
+/**
+ * Records that are stored elsewhere, such as in a segment's file. Their size is written into the message; they
+ * themselves are sent between the bytes around them, see {@link ProtocolWriter.chunks}. Any object with a size will do.
+ */
+export interface RecordsSlice {
+  readonly sizeInBytes: number
+}
+
+/**
+ * The value of a response's `records` field: bytes, which are copied, or a slice, which is only
+ * referenced.
+ */
+export type Records = Buffer | RecordsSlice
+
+/**
+ * A function that writes the remaining elements of an array, which were deferred because the
+ * current piece was full.
+ */
+type DeferredElements = (writer: ProtocolWriter) => void
+
+/**
+ * The end of a long message that is not kept in memory. It has been encoded once to find its size,
+ * and is encoded again while it is sent.
+ */
+export interface Tail {
+  readonly sizeInBytes: number
+  /**
+   * The chunks of each piece, which is encoded when the iterator reaches it. The message must not
+   * have changed since its size was computed.
+   */
+  readonly pieces: Iterable<readonly Records[]>
+}
+
+/**
+ * Writes the fields of one message. Each method is the counterpart of the one in ProtocolReader
+ * (kafka/protocol/reader.ts).
+ *
+ * Three things are not written into the buffer: slices of records, large data, and the rest of an
+ * array once the buffer holds a whole piece of `pieceBytes`. Each leaves a seam, which records the
+ * position at which it belongs. {@link chunks} and {@link chunksInSteps} return the bytes and the
+ * slices in the order in which to send them.
+ */
+export class ProtocolWriter extends Writer {
+  readonly #seams: { readonly at: number; readonly slice: Records | DeferredElements }[] = []
+  readonly #pieceBytes: number
+  #message: MessageShape | undefined
+  #flexible = false
+  #sliceBytes = 0
+
+  /**
+   * @param pieceBytes the size of a piece. Data of at least this length is referenced instead of
+   * copied, and must not change. Once this many bytes are written, the rest of an array is deferred
+   * to {@link chunksInSteps}.
+   */
+  constructor(capacity?: number, pieceBytes = Infinity) {
+    super(capacity)
+    this.#pieceBytes = pieceBytes
+  }
+
+  /**
+   * Checks that the message has this version, and switches to that version's encoding of lengths.
+   */
+  startMessage(message: MessageShape, version: number): void {
+    checkVersion(message, version)
+    this.#message = message
+    this.#flexible = version >= message.flexibleFrom
+  }
+
+  /**
+   * The bytes written so far, including referenced slices and data, but not the deferred elements
+   * of arrays.
+   */
+  get totalBytes(): number {
+    return this.length + this.#sliceBytes
+  }
+
+  bool(value: boolean): this {
+    return this.int8(value ? 1 : 0)
+  }
+
+  uint16(value: number): this {
+    assert(value >= 0 && value <= 0xffff, `${value} is no uint16`)
+    return this.int16((value << 16) >> 16)
+  }
+
+  float64(value: number): this {
+    const bytes = Buffer.allocUnsafe(8)
+    bytes.writeDoubleBE(value)
+    return this.bytes(bytes)
+  }
+
+  uuid(value: string): this {
+    const bytes = Buffer.from(value, 'base64url')
+    if (bytes.length !== UUID_BYTES) throw new InvalidArgumentError(`${value} is no uuid`)
+    return this.bytes(bytes)
+  }
+
+  /** Writes a varint without zigzag encoding, up to 2^32 − 1. */
+  unsignedVarint(value: number): this {
+    let rest = value >>> 0
+    if (rest !== value) assert.fail(`${value} is no uint32`)
+    for (; rest > 0x7f; rest >>>= 7) this.int8(((rest | 0x80) << 24) >> 24)
+    return this.int8(rest)
+  }
+
+  /** Writes the length of the following bytes or array, which is −1 for null. */
+  #writeLength(length: number): void {
+    if (this.#flexible) this.unsignedVarint(length + 1)
+    else this.int32(length)
+  }
+
+  #string(value: string | null, flexible: boolean): this {
+    const length = value === null ? -1 : textBytes(value)
+    if (length > MAX_STRING_BYTES) {
+      throw new InvalidArgumentError(
+        `a string of ${length} bytes is too long for ${this.#message?.name ?? 'a message'}: ${MAX_STRING_BYTES} are allowed`,
+      )
+    }
+    if (flexible) this.unsignedVarint(length + 1)
+    else this.int16(length)
+    return value === null ? this : this.text(value, length)
+  }
+
+  #present<T>(value: T | null): T {
+    if (value === null) {
+      throw new InvalidArgumentError(
+        `${this.#message?.name ?? 'a message'}: null, but a value is required`,
+      )
+    }
+    return value
+  }
+
+  string(value: string | null): this {
+    return this.#string(this.#present(value), this.#flexible)
+  }
+
+  nullableString(value: string | null): this {
+    return this.#string(value, this.#flexible)
+  }
+
+  /**
+   * Writes a string that has an int16 length even in flexible versions. Only the client id of a
+   * request header is such a string.
+   */
+  classicNullableString(value: string | null): this {
+    return this.#string(value, false)
+  }
+
+  data(value: Buffer | null): this {
+    return this.nullableData(this.#present(value))
+  }
+
+  nullableData(value: Buffer | null): this {
+    this.#writeLength(value === null ? -1 : value.length)
+    if (value === null) return this
+    return value.length < this.#pieceBytes ? this.bytes(value) : this.#addSeam(value)
+  }
+
+  #addSeam(slice: Records | DeferredElements): this {
+    if (typeof slice !== 'function') this.#sliceBytes += sizeOf(slice)
+    this.#seams.push({ at: this.length, slice })
+    return this
+  }
+
+  /** Writes a `records` field. A slice leaves a seam instead of its bytes. */
+  records(value: Records | null): this {
+    return this.nullableRecords(this.#present(value))
+  }
+
+  nullableRecords(value: Records | null): this {
+    if (value === null) return this.nullableData(value)
+    if (!Buffer.isBuffer(value)) {
+      this.#writeLength(value.sizeInBytes)
+      return this.#addSeam(value)
+    }
+    this.#writeLength(value.length)
+    return this.bytes(value)
+  }
+
+  array<T>(
+    elements: readonly T[] | null,
+    writeElement: (writer: ProtocolWriter, element: T, version: number) => void,
+    version: number,
+  ): this {
+    return this.nullableArray(this.#present(elements), writeElement, version)
+  }
+
+  nullableArray<T>(
+    elements: readonly T[] | null,
+    writeElement: (writer: ProtocolWriter, element: T, version: number) => void,
+    version: number,
+  ): this {
+    this.#writeLength(elements === null ? -1 : elements.length)
+    return this.#elements(elements ?? [], 0, writeElement, version)
+  }
+
+  #elements<T>(
+    elements: readonly T[],
+    from: number,
+    writeElement: (writer: ProtocolWriter, element: T, version: number) => void,
+    version: number,
+  ): this {
+    for (let i = from; i < elements.length; i++) {
+      if (this.length >= this.#pieceBytes) {
+        return this.#addSeam((next) => next.#elements(elements, i, writeElement, version))
+      }
+      writeElement(this, elements[i] as T, version)
+    }
+    return this
+  }
+
+  /** Writes a struct that must not be null. */
+  struct<T>(
+    value: T | null,
+    writeStruct: (writer: ProtocolWriter, value: T, version: number) => void,
+    version: number,
+  ): this {
+    writeStruct(this, this.#present(value), version)
+    return this
+  }
+
+  nullable<T>(
+    value: T | null,
+    writeStruct: (writer: ProtocolWriter, value: T, version: number) => void,
+    version: number,
+  ): this {
+    this.int8(value === null ? -1 : 1)
+    if (value !== null) writeStruct(this, value, version)
+    return this
+  }
+
+  /** A nullable struct as the payload of a tag. */
+  taggedNullable<T>(
+    value: T | null,
+    writeStruct: (writer: ProtocolWriter, value: T, version: number) => void,
+    version: number,
+  ): this {
+    this.unsignedVarint(value === null ? 0 : 1)
+    if (value !== null) writeStruct(this, value, version)
+    return this
+  }
+
+  /**
+   * Writes the number of tagged fields that follow, or nothing in a version that is not flexible.
+   */
+  tagCount(count: number): this {
+    return this.#flexible ? this.unsignedVarint(count) : this
+  }
+
+  /** Writes one tagged field. The fields must be written in ascending order of their tags. */
+  tag(tag: number, writePayload: (writer: ProtocolWriter) => unknown): this {
+    const payload = new ProtocolWriter(TAG_CAPACITY)
+    payload.#message = this.#message
+    payload.#flexible = this.#flexible
+    writePayload(payload)
+    assert.equal(payload.#seams.length, 0, 'a slice of records is in a tagged field')
+    this.unsignedVarint(tag).unsignedVarint(payload.length)
+    return this.bytes(payload.view())
+  }
+
+  /**
+   * Creates the error for a field that has a value other than its default, but does not exist in
+   * this version.
+   */
+  unsupported(field: string, version: number): KafkatsError {
+    return new KafkatsError(
+      'KAFKATS_UNSUPPORTED_VERSION',
+      `${this.#message?.name ?? 'a message'} ${version} has no place for ${field}`,
+    )
+  }
+
+  /**
+   * Returns the message as views of the written bytes and the slices between them, in the order in
+   * which to send them. No chunk is empty. The views stay valid as long as nothing more is written.
+   *
+   * @returns undefined if elements of arrays were deferred, which {@link chunksInSteps} writes
+   */
+  chunks(): Records[] | undefined {
+    if (this.#seams.length === 0 && this.length > 0) return [this.view()]
+    return this.#seams.some(({ slice }) => typeof slice === 'function')
+      ? undefined
+      : (this.#parts() as Records[])
+  }
+
+  /**
+   * Like {@link chunks}, but also writes the deferred elements of arrays, and yields after each
+   * piece.
+   *
+   * @param keptBytes roughly the most encoded bytes to keep in memory. The rest of the message
+   * becomes the tail.
+   */
+  *chunksInSteps(keptBytes = Infinity): Generator<void, { chunks: Records[]; tail?: Tail }, void> {
+    const chunks: Records[] = []
+    const coming = this.#parts().reverse()
+    let room = keptBytes
+    for (const piece of this.#pieces(coming)) {
+      for (const chunk of piece) {
+        chunks.push(chunk)
+        if (Buffer.isBuffer(chunk)) room -= chunk.length
+      }
+      if (coming.length === 0) return { chunks }
+      if (room <= 0) break
+      yield
+    }
+    let sizeInBytes = 0
+    for (const piece of this.#pieces([...coming])) {
+      for (const chunk of piece) sizeInBytes += sizeOf(chunk)
+      yield
+    }
+    return { chunks, tail: { sizeInBytes, pieces: this.#pieces(coming) } }
+  }
+
+  /**
+   * Yields the chunks of one piece at a time, and encodes deferred elements when it reaches them.
+   *
+   * @param coming a stack of the parts that remain, with the next one last. It is updated with each
+   * piece.
+   */
+  *#pieces(coming: (Records | DeferredElements)[]): Generator<Records[], void, void> {
+    for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
+      if (typeof part === 'function') {
+        const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
+        next.#message = this.#message
+        next.#flexible = this.#flexible
+        part(next)
+        coming.pop()
+        for (const each of next.#parts().reverse()) coming.push(each)
+      }
+      const rest = coming.findLastIndex((each) => typeof each === 'function')
+      yield coming.splice(rest + 1).reverse() as Records[]
+    }
+  }
+
+  #parts(): (Records | DeferredElements)[] {
+    const written = this.view()
+    const parts: (Records | DeferredElements)[] = []
+    let from = 0
+    for (const { at, slice } of this.#seams) {
+      if (at > from) parts.push(written.subarray(from, at))
+      if (typeof slice === 'function' || sizeOf(slice) > 0) parts.push(slice)
+      from = at
+    }
+    if (written.length > from) parts.push(written.subarray(from))
+    return parts
+  }
+}
+
+/** Returns the size of bytes or of a slice, in bytes. */
+export function sizeOf(records: Records): number {
+  return Buffer.isBuffer(records) ? records.length : records.sizeInBytes
+}
+
+/** The element writers to pass to `array` for elements that are not structs. */
+export const writeInt8 = (writer: ProtocolWriter, value: number): unknown => writer.int8(value)
+export const writeInt16 = (writer: ProtocolWriter, value: number): unknown => writer.int16(value)
+export const writeInt32 = (writer: ProtocolWriter, value: number): unknown => writer.int32(value)
+export const writeInt64 = (writer: ProtocolWriter, value: bigint): unknown => writer.int64(value)
+export const writeString = (writer: ProtocolWriter, value: string): unknown => writer.string(value)
+export const writeUuid = (writer: ProtocolWriter, value: string): unknown => writer.uuid(value)

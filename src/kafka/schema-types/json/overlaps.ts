@@ -1,0 +1,237 @@
+/**
+ * A part of the compatibility check of JSON Schema, which finds the branches of a `oneOf` that
+ * overlap in the reader's schema but did not in the writer's. It works on shapes
+ * (kafka/schema-types/json/shape.ts): combinations of parts, or `Rules`, which are the keywords for one
+ * type.
+ */
+import { type Json, JsonNumber } from '../json-tree.ts'
+import { SchemaLimitError, StepBudget } from '../limits.ts'
+import { type JsonNode, memberOf } from './parse.ts'
+import { inner, requiredOf, type Rules, type Shape, shapeOf, subschemaAt } from './shape.ts'
+import { valueKey } from './values.ts'
+
+/**
+ * The deepest level that is searched. Deeper values are assumed to distinguish branches, which also
+ * ends the search in recursive schemas.
+ */
+const MAX_DEPTH = 4
+/** The keywords whose subschemas describe the members or items of a value. */
+const NESTED = [
+  'additionalItems',
+  'additionalProperties',
+  'items',
+  'patternProperties',
+  'prefixItems',
+  'properties',
+  'propertyNames',
+]
+/**
+ * The keywords that are not analysed. Branches that differ in one of them are assumed to exclude
+ * each other.
+ */
+const OPAQUE = [
+  'contains',
+  'dependencies',
+  'dependentRequired',
+  'dependentSchemas',
+  'else',
+  'if',
+  'multipleOf',
+  'not',
+  'pattern',
+  'then',
+]
+const BOUNDS = [
+  ['minimum', 'maximum'],
+  ['minimum', 'exclusiveMaximum'],
+  ['exclusiveMinimum', 'maximum'],
+  ['exclusiveMinimum', 'exclusiveMaximum'],
+  ['minLength', 'maxLength'],
+  ['minItems', 'maxItems'],
+  ['minProperties', 'maxProperties'],
+] as const
+
+/** A branch of the writer's `oneOf`, and a branch of the reader's that matches values of it. */
+export interface BranchPair {
+  readonly reader: Shape
+  readonly writer: Shape
+}
+
+/**
+ * Finds new overlaps between the branches of a `oneOf`. A value that matches two branches is
+ * invalid, so widening one branch can break the records of another. Only branches that have lost
+ * everything that distinguished them are reported. In doubt, branches are assumed to exclude each
+ * other.
+ */
+export class Overlaps {
+  /**
+   * The search has its own work budget, because it is quadratic and must not make a wide union too
+   * large to register.
+   */
+  readonly #budget = new StepBudget()
+
+  /**
+   * For each of the writer's branches, finds a reader's branch that overlaps it although its
+   * counterpart in the writer did not. Returns those pairs.
+   */
+  findNew(pairs: readonly BranchPair[]): BranchPair[] {
+    const found: BranchPair[] = []
+    try {
+      for (const { writer: reached } of pairs) {
+        const grown = pairs.find(
+          ({ reader, writer }) =>
+            writer !== reached &&
+            !this.#areExclusive(reader, reached) &&
+            this.#areExclusive(writer, reached),
+        )
+        if (grown !== undefined) found.push({ reader: grown.reader, writer: reached })
+      }
+    } catch (error) {
+      // The branches that the budget does not reach are assumed to exclude each other.
+      if (!(error instanceof SchemaLimitError)) throw error
+    }
+    return found
+  }
+
+  /** Whether no value matches both shapes, as far as these rules can tell or assume. */
+  #areExclusive(a: Shape, b: Shape, depth = 0): boolean {
+    this.#budget.spend()
+    if (a.kind === 'all') return a.parts.some((part) => this.#areExclusive(part, b, depth))
+    if (a.kind !== 'rules') return a.parts.every((part) => this.#areExclusive(part, b, depth))
+    if (b.kind !== 'rules') return this.#areExclusive(b, a, depth)
+    const keyOf = ({ keywords }: Rules, keyword: string): string =>
+      valueKey(keywords.get(keyword), this.#budget)
+    return (
+      areDisjoint(typesOf(a), typesOf(b)) ||
+      areDisjoint(this.#valuesOf(a), this.#valuesOf(b)) ||
+      OPAQUE.some((keyword) => keyOf(a, keyword) !== keyOf(b, keyword)) ||
+      areDisjoint(formatsOf(a), formatsOf(b)) ||
+      this.#refusesValues(a, b) ||
+      this.#refusesValues(b, a) ||
+      this.#excludes(a, b) ||
+      this.#excludes(b, a) ||
+      this.#areExclusiveInside(a, b, depth + 1)
+    )
+  }
+
+  /** Whether `needing` requires a size or a property that `allowing` forbids. */
+  #excludes(needing: Rules, allowing: Rules): boolean {
+    const isAbove = ([lower, upper]: readonly [string, string]): boolean => {
+      const [min, max] = [needing.keywords.get(lower), allowing.keywords.get(upper)]
+      if (!(min instanceof JsonNumber && max instanceof JsonNumber)) return false
+      const gap = Number(valueKey(min, this.#budget)) - Number(valueKey(max, this.#budget))
+      const isExclusive =
+        needing.keywords.has('exclusiveMinimum') || allowing.keywords.has('exclusiveMaximum')
+      return gap > 0 || (gap === 0 && isExclusive)
+    }
+    if (BOUNDS.some(isAbove)) return true
+    const most = allowing.keywords.get('maxProperties')
+    if (most instanceof JsonNumber) {
+      const { size } = new Set([...requiredOf(needing), ...requiredOf(allowing)])
+      this.#budget.spend(size)
+      if (size > Number(valueKey(most, this.#budget))) return true
+    }
+    const rest =
+      subschemaAt(allowing, 'additionalProperties') ??
+      subschemaAt(allowing, 'unevaluatedProperties')
+    if (rest === undefined || rest.json === true) return false
+    const required = [...requiredOf(needing)]
+    this.#budget.spend(required.length)
+    return required.some((name) => !inner(allowing, 'properties').has(name))
+  }
+
+  #areExclusiveInside(a: Rules, b: Rules, depth: number): boolean {
+    return NESTED.some((keyword) => {
+      const names = new Set([...inner(a, keyword).keys(), ...inner(b, keyword).keys()])
+      this.#budget.spend(names.size)
+      return [...names].some((name) => {
+        const [own, other] = [a, b].map((rules) => schemaAt(rules, keyword, name))
+        // A member that both sides forbid does not distinguish them.
+        if (own?.json === false && other?.json === false) return false
+        // Whether a closed object excludes another depends on the required properties, which
+        // `#excludes` checks.
+        if (keyword === 'additionalProperties' && (own?.json === false || other?.json === false))
+          return false
+        return depth > MAX_DEPTH || this.#areExclusive(shapeOf(own), shapeOf(other), depth)
+      })
+    })
+  }
+
+  /**
+   * Whether the type and bounds of `rules` allow none of the values that `listing` has in `enum` or
+   * `const`. A format is assumed to allow none.
+   */
+  #refusesValues(rules: Rules, listing: Rules): boolean {
+    const isRefused = (value: Json): boolean => {
+      const key = valueKey(value, this.#budget)
+      const exact = { ...listing, keywords: boundsOf(value) }
+      return (
+        areDisjoint(typesOf(rules), [typeOf(value)]) ||
+        (formatsOf(rules) !== undefined && formatsOf(listing) === undefined) ||
+        (rules.type === 'integer' && !Number.isInteger(Number(key))) ||
+        this.#excludes(rules, exact) ||
+        this.#excludes(exact, rules)
+      )
+    }
+    return allowedValues(listing)?.every(isRefused) ?? false
+  }
+
+  #valuesOf(rules: Rules): string[] | undefined {
+    return allowedValues(rules)?.map((value) => valueKey(value, this.#budget))
+  }
+}
+
+/**
+ * Returns the subschema of a property, a pattern or a list position. The positions after a tuple,
+ * and all those of a plain list, share one.
+ */
+function schemaAt(rules: Rules, keyword: string, name: string): JsonNode | undefined {
+  const isPosition = keyword === 'items' || keyword === 'prefixItems'
+  return (
+    inner(rules, keyword).get(name) ??
+    (isPosition
+      ? (subschemaAt(rules, 'items') ?? subschemaAt(rules, 'additionalItems'))
+      : undefined)
+  )
+}
+
+function allowedValues({ keywords }: Rules): readonly Json[] | undefined {
+  const [only, values] = [keywords.get('const'), keywords.get('enum')]
+  if (only !== undefined) return [only]
+  return Array.isArray(values) ? values : undefined
+}
+
+/** Returns the narrowest bounds that allow a number or a string, as keywords. */
+function boundsOf(value: Json): ReadonlyMap<string, Json> {
+  const bounds = new Map<string, Json>()
+  if (value instanceof JsonNumber) return bounds.set('minimum', value).set('maximum', value)
+  if (typeof value !== 'string') return bounds
+  const length = new JsonNumber(String(Array.from(value).length))
+  return bounds.set('minLength', length).set('maxLength', length)
+}
+
+/**
+ * Returns the format of a string schema. A format is only an annotation, but many validators check
+ * it.
+ */
+function formatsOf({ node, type }: Rules): Json[] | undefined {
+  const format = type === 'string' ? memberOf(node.json, 'format') : undefined
+  return format === undefined ? undefined : [format]
+}
+
+function typesOf({ type }: Rules): Json[] | undefined {
+  return type === undefined ? undefined : [type === 'integer' ? 'number' : type]
+}
+
+function typeOf(value: Json): string {
+  if (value === null) return 'null'
+  if (value instanceof JsonNumber) return 'number'
+  return Array.isArray(value) ? 'array' : typeof value
+}
+
+/** Whether two sets of values have none in common. Undefined stands for the set of all values. */
+function areDisjoint(a: readonly Json[] | undefined, b: readonly Json[] | undefined): boolean {
+  if (a === undefined || b === undefined) return false
+  const known = new Set(a)
+  return !b.some((each) => known.has(each))
+}

@@ -1,0 +1,179 @@
+/**
+ * Decides which topics the `mirror` command copies, from its `--topic`, `--exclude-topic` and
+ * `--internal` flags, and finds out what has become of mirrored topics that the cluster's catalog
+ * lacks.
+ */
+import type { Catalog, ClusterTopic } from '../kafka/client/catalog.ts'
+import { type Cluster, metadataRequest } from '../kafka/client/cluster.ts'
+import { METADATA, METADATA_BY_ID } from '../kafka/client/exchanges.ts'
+import { refusal } from '../kafka/client/refusal.ts'
+import { TopicPattern } from '../kafka/internal-topics/topic-pattern.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { isKafkaInternalTopic } from '../kafka/internal-topics/internal-topics.ts'
+
+const ALL = '.*'
+
+export interface TopicChoice {
+  /** The names or regular expressions of the topics to copy; all topics by default. */
+  readonly topics?: readonly string[] | undefined
+  /**
+   * The names or regular expressions of the topics to leave out. A pattern may match nothing,
+   * because topics come and go.
+   */
+  readonly excluded?: readonly string[] | undefined
+}
+
+export interface SelectedTopics {
+  readonly listed: readonly ClusterTopic[]
+  /**
+   * The selected topics that the mirror has and the cluster does not list, and whether they are
+   * deleted or hidden by ACLs.
+   */
+  readonly unlisted: ReadonlyMap<string, 'deleted' | 'refused'>
+}
+
+/**
+ * The user's selection of topics to mirror. The regular expressions are the user's own, so matching
+ * them has no time limit.
+ */
+export class MirrorTopicSelection {
+  readonly #wanted: ReadonlyMap<string, TopicPattern>
+  readonly #excluded: readonly TopicPattern[]
+  /** Whether Kafka's internal topics are selected too. */
+  readonly internal: boolean
+
+  /** @throws InvalidArgumentError for an invalid expression */
+  constructor({ topics = [ALL], excluded = [] }: TopicChoice, internal: boolean) {
+    this.#wanted = new Map(topics.map((each) => [each, new TopicPattern(each)]))
+    this.#excluded = excluded.map((each) => new TopicPattern(each, '--exclude-topic'))
+    this.internal = internal
+  }
+
+  /** Whether the user has given exactly this name, as opposed to an expression that matches it. */
+  names(topic: string): boolean {
+    return this.#wanted.has(topic)
+  }
+
+  /**
+   * Validates the selection at the start of a run.
+   * @throws BrokerRefusedError for a name or an expression for which neither the cluster nor the
+   * mirror has a topic
+   */
+  async check(cluster: Cluster, catalog: Catalog, mirrored: readonly string[]): Promise<void> {
+    this.#chooser(catalog, mirrored)
+    for (const [wanted, found] of this.#match(catalog, mirrored)) {
+      if (catalog.topics.get(wanted)?.isInternal === true) {
+        if (this.internal) continue
+        throw new InvalidArgumentError(
+          `${wanted} is an internal topic, which is copied only with --internal`,
+        )
+      }
+      if (found.length > 0 || wanted === ALL) continue
+      // The catalog omits topics that the user may not see. A request by name gets an authorization
+      // error instead.
+      if (/^[\w.-]+$/.test(wanted)) await cluster.leadersOf(wanted)
+      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${wanted}`)
+    }
+  }
+
+  /**
+   * Applies the selection to a catalog.
+   * @param topicIds the ids of the mirror's topics, by name
+   * @throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic
+   */
+  async select(
+    cluster: Cluster,
+    catalog: Catalog,
+    topicIds: ReadonlyMap<string, string>,
+  ): Promise<SelectedTopics> {
+    const mirrored = [...topicIds.keys()]
+    const isChosen = this.#chooser(catalog, mirrored)
+    const listed = [...catalog.topics.values()].filter(({ name, isInternal }) =>
+      isChosen(name, isInternal),
+    )
+    const missing = mirrored.filter(
+      (name) => !catalog.topics.has(name) && isChosen(name, isKafkaInternalTopic(name)),
+    )
+    const unlisted = await askByName(cluster, missing)
+    const refused = [...topicIds].filter(([name]) => unlisted.get(name) === 'refused')
+    const unknown = await unknownIds(
+      cluster,
+      refused.map(([, topicId]) => topicId),
+    )
+    for (const [name, topicId] of refused) if (unknown.has(topicId)) unlisted.set(name, 'deleted')
+    return { listed, unlisted }
+  }
+
+  /**
+   * Returns a predicate for the selected topics.
+   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}
+   */
+  #chooser(
+    catalog: Catalog,
+    mirrored: readonly string[],
+  ): (name: string, isInternal: boolean) => boolean {
+    const names = new Set([...this.#match(catalog, mirrored).values()].flat())
+    const all = new Set([...catalog.topics.keys(), ...mirrored])
+    const leftOut = new Set(this.#excluded.flatMap((pattern) => pattern.among(all)))
+    for (const pattern of this.#excluded) pattern.refuseLeftOut([...names.difference(leftOut)])
+    return (name, isInternal) =>
+      !leftOut.has(name) && (isInternal ? this.internal : names.has(name))
+  }
+
+  /**
+   * Returns the topics that each name and expression matches, without the internal ones.
+   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}, also for a topic that is
+   * created later
+   */
+  #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
+    const ordinary = new Set(
+      [...topics.keys(), ...mirrored].filter(
+        (name) => !(topics.get(name)?.isInternal ?? isKafkaInternalTopic(name)),
+      ),
+    )
+    const found = new Map(Array.from(this.#wanted, ([text, each]) => [text, each.among(ordinary)]))
+    const chosen = new Set([...found.values()].flat())
+    const others = [...ordinary].filter((name) => !chosen.has(name))
+    for (const pattern of this.#wanted.values()) pattern.refuseLeftOut(others)
+    return found
+  }
+}
+
+async function askByName(
+  cluster: Cluster,
+  names: readonly string[],
+): Promise<Map<string, 'deleted' | 'refused'>> {
+  if (names.length === 0) return new Map()
+  const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
+  const codes = new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
+  return new Map(
+    names.map((name) => {
+      const error = errorName(codes.get(name) ?? ERROR_CODES.NONE)
+      if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return [name, 'deleted']
+      if (error === 'TOPIC_AUTHORIZATION_FAILED') return [name, 'refused']
+      // If the topic has no error, the catalog is out of date, so the error is a retriable one.
+      throw refusal(
+        error === 'NONE' ? 'LEADER_NOT_AVAILABLE' : error,
+        `${cluster.bootstrap} does not list the topic ${name}`,
+      )
+    }),
+  )
+}
+
+/**
+ * Returns the topic ids that the cluster does not know. Kafka refuses a name without ACLs even if
+ * there is no such topic, but a request by id distinguishes a deleted topic from a hidden one.
+ */
+async function unknownIds(
+  cluster: Cluster,
+  ids: readonly string[],
+): Promise<ReadonlySet<string | undefined>> {
+  if (ids.length === 0) return new Set()
+  const { topics } = await cluster.sendToAny(METADATA_BY_ID, {
+    ...metadataRequest([]),
+    topics: ids.map((topicId) => ({ topicId, name: null })),
+  })
+  const unknown = topics.filter(({ errorCode }) => errorCode === ERROR_CODES.UNKNOWN_TOPIC_ID)
+  return new Set(unknown.map(({ topicId }) => topicId))
+}

@@ -1,0 +1,368 @@
+import { SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { type Cluster, reworded } from '../../kafka/client/cluster.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_END, LOG_START } from '../../kafka/client/list-offsets.ts'
+import { nameOfPartition } from '../../kafka/client/partition-id.ts'
+import { refusal } from '../../kafka/client/refusal.ts'
+import {
+  alterTopicConfigs,
+  awaitTopicConfigs,
+  configsIfDescribed,
+  type CreatedTopic,
+  createTopic,
+  describeTopicConfigs,
+  type DescribedTopicConfigs,
+} from '../../kafka/client/topic-admin.ts'
+import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+import {
+  type AcceptedConfigs,
+  acceptedConfigs,
+  configChanges,
+  type Objection,
+  objectionTo,
+  withoutConfigs,
+} from '../cluster/accepted-configs.ts'
+import { RestoreJournal, type RestoreJournalEntry } from './restore-journal.ts'
+import type { SourceTopic } from './source-topics.ts'
+import type { TargetCluster } from './target-cluster.ts'
+import type { OnPlanNote } from './plan-notes.ts'
+
+export interface TargetOptions {
+  readonly replicationFactor: number | undefined
+  /** The number of replicas that a mirror has recorded. */
+  readonly mirroredReplicas: number | undefined
+  readonly onNote: OnPlanNote
+}
+
+export interface TargetLogRange {
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+}
+
+const VALIDATE = { validateOnly: true }
+/** The key in {@link TargetCluster.defaults} for which the numbers of partitions and replicas do not matter. */
+const ANY_TOPIC = ''
+
+/**
+ * The topic in a running cluster that a restore writes to, which need not exist yet. The class
+ * validates and changes its configs, lists its offsets, and builds the errors for a topic that
+ * cannot take the records.
+ */
+export class TargetTopic {
+  readonly cluster: Cluster
+  readonly name: string
+  readonly existed: boolean
+  readonly partitionCount: number
+  replicationFactor: number | undefined
+  /** Whether the cluster can change the configs of an existing topic. */
+  readonly canAlter: boolean
+  readonly journal: RestoreJournal
+  /**
+   * The entry of the restore journal (operations/restore/restore-journal.ts) before this run;
+   * undefined if there was none.
+   */
+  readonly earlier: RestoreJournalEntry | undefined
+  /** The topic's id; undefined while the topic does not exist. */
+  topicId: string | undefined
+  /**
+   * The configs as the cluster last described them. Before the topic exists, they are the brokers'
+   * defaults as far as those are known.
+   */
+  configs: DescribedTopicConfigs = { effective: {}, own: {} }
+  /**
+   * Whether the cluster describes the configs. If not, {@link configs} has only the values that
+   * were requested.
+   */
+  isDescribed = true
+  /** The own configs that the topic would have if the cluster clamped and ignored none. */
+  asked: ConfigProperties = {}
+  readonly #source: SourceTopic
+  readonly #options: TargetOptions
+  readonly #brokerCount: number
+  readonly #defaults: TargetCluster['defaults']
+  /**
+   * The cached results of validations, keyed by their configs. A validation counts against the
+   * cluster's quota of partitions like a creation, so each is made once, and with few partitions.
+   */
+  readonly #validations = new Map<string, Objection>()
+  #validatedPartitions = 1
+
+  private constructor(shared: TargetCluster, source: SourceTopic, options: TargetOptions) {
+    const { cluster, brokerCount } = shared
+    const { layout, partitions, targetName: name } = source
+    const existing = shared.topics.get(name)
+    this.cluster = cluster
+    this.canAlter = shared.canAlter
+    this.#brokerCount = brokerCount
+    this.#defaults = shared.defaults
+    this.#source = source
+    this.#options = options
+    this.name = name
+    this.existed = existing !== undefined
+    this.topicId = existing && (existing.topicId ?? ZERO_UUID)
+    this.journal = new RestoreJournal(shared.clusterId, name)
+    this.earlier = this.topicId === undefined ? undefined : this.journal.read(this.topicId)
+    const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
+    this.partitionCount = existing?.partitions.length ?? needed
+    if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
+      throw this.unfitError(
+        `the number of partitions of ${name} is ${this.partitionCount} in the cluster and ${needed} in the source`,
+        this.partitionCount < needed
+          ? `give it ${needed} partitions with kafka-topics.sh --alter, or `
+          : '',
+      )
+    }
+    // A replication factor of 1 is not carried over, because the metadata log of a mirror has one
+    // replica of everything.
+    const before = options.mirroredReplicas ?? layout?.replicationFactor ?? 1
+    this.replicationFactor =
+      existing?.partitions[0]?.replicaNodes.length ??
+      options.replicationFactor ??
+      (before > 1 ? Math.min(before, brokerCount) : undefined)
+  }
+
+  /**
+   * Looks the topic up in the cluster, and changes nothing. Throws InvalidArgumentError if it has
+   * another number of partitions than the source, and BrokerRefusedError if it cannot be created.
+   */
+  static async find(
+    shared: TargetCluster,
+    source: SourceTopic,
+    options: TargetOptions,
+  ): Promise<TargetTopic> {
+    const topic = new TargetTopic(shared, source, options)
+    if (topic.existed) topic.configs = await describeTopicConfigs(topic.cluster, topic.name)
+    else await topic.#findDefaults(shared)
+    topic.asked = topic.configs.own
+    if ((options.replicationFactor ?? topic.replicationFactor) !== topic.replicationFactor) {
+      options.onNote(
+        `${topic.name} exists, and keeps its replication factor of ${topic.replicationFactor}`,
+        {
+          name: topic.name,
+          ofSeveral: (names) => `${names} exist, and keep their replication factors`,
+        },
+      )
+    }
+    return topic
+  }
+
+  /** Whether this is the very topic that the source is a copy of, with the same topic id. */
+  get isOriginal(): boolean {
+    const { topicId } = this.#source
+    return topicId !== undefined && topicId === this.topicId
+  }
+
+  get isCompacted(): boolean {
+    return this.configs.effective['cleanup.policy']?.includes('compact') === true
+  }
+
+  get hasOneReplicaByDefault(): boolean {
+    const { replicationFactor: given } = this.#options
+    return (
+      !this.existed && given === undefined && this.replicationFactor === 1 && this.#brokerCount > 1
+    )
+  }
+
+  /**
+   * Returns the error for a partition whose records differ from the source's from `offset` on.
+   * @param transactionAt the offset of the source's batch at that place, if the batch is
+   * transactional
+   */
+  otherRecordsError(
+    partition: number,
+    offset: bigint,
+    transactionAt?: bigint,
+  ): InvalidArgumentError {
+    const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
+    if (transactionAt === undefined) return this.unfitError(fact)
+    const sent = this.earlier?.partitions.find((each) => each.partition === partition)
+    const hasPassed =
+      sent !== undefined &&
+      offset < BigInt(sent.endOffset) &&
+      transactionAt < BigInt(sent.sourceEndOffset)
+    return this.unfitError(
+      `${fact}: an earlier restore ${hasPassed ? 'has' : 'may have'} sent the records behind the transaction at offset ${transactionAt} of the source, which had not ended then, and its records cannot be put before them`,
+    )
+  }
+
+  /** The error for a topic that cannot take the records of the source. */
+  unfitError(reason: string, remedy = ''): InvalidArgumentError {
+    const { name } = this.#source
+    const ofIds =
+      name === SCHEMAS_TOPIC
+        ? "; either way, the cluster's registry may have other schemas under the ids of the restored records"
+        : ''
+    return new InvalidArgumentError(`nothing was changed, because ${reason}`, {
+      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or leave it out with --exclude-topic ${name}${ofIds}`,
+    })
+  }
+
+  /** The error for a config with which the records cannot arrive. */
+  cannotSuspendError(
+    config: string,
+    effect: string,
+    reason: string | undefined,
+  ): BrokerRefusedError {
+    const { name } = this.#source
+    const message = `no record was sent, because ${effect} of ${this.name}`
+    const remedy = this.existed
+      ? `restore it as a new topic with another ${config}, using --rename and --config`
+      : `have the cluster allow another ${config} for the topic`
+    return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
+      hint: `${remedy}, or leave it out with --exclude-topic ${name}`,
+    })
+  }
+
+  /**
+   * Returns the error for a retention limit that cannot be turned off, and that would delete the
+   * oldest records at once.
+   */
+  cannotKeepError(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
+    const message = `no record was sent, because ${name}=${limit} would delete the oldest records of ${this.name} at once`
+    return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
+      hint: `give --config the highest ${name} that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config ${name}=${limit} restores them anyway`,
+    })
+  }
+
+  /**
+   * Returns configs in which the named ones have the brokers' defaults, as far as the cluster
+   * reveals them.
+   */
+  async defaultsOf(names: readonly string[]): Promise<ConfigProperties> {
+    const { own, effective } = this.configs
+    if (names.every((name) => own[name] === undefined)) return effective
+    // A topic's own config hides the default, so the cluster is asked what a new topic would get.
+    if (!this.#defaults.has(ANY_TOPIC)) {
+      const topic = { name: `${this.name}-restored`, partitions: 1, configs: {} }
+      const answer = createTopic(this.cluster, topic, VALIDATE).catch((error: unknown) => {
+        if (error instanceof BrokerRefusedError) return undefined
+        throw error
+      })
+      this.#defaults.set(ANY_TOPIC, answer)
+    }
+    return (await this.#defaults.get(ANY_TOPIC))?.effective ?? {}
+  }
+
+  /**
+   * Returns as many of the changes from `from` to `to` as the cluster accepts, and changes nothing.
+   */
+  accepted(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {
+    return acceptedConfigs(from, to, (configs) => this.#objectionTo(configs))
+  }
+
+  /** Throws BrokerRefusedError unless the topic can have these configs. */
+  async validate(configs: ConfigProperties): Promise<void> {
+    const error = await this.#objectionTo(configs)
+    if (error === undefined) return
+    const hint = `give --config and --replication-factor values that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}`
+    throw reworded(error, error.message, hint)
+  }
+
+  async create(configs: ConfigProperties): Promise<void> {
+    const { cluster, name } = this
+    await this.#create(configs, this.partitionCount)
+    this.topicId = (await cluster.retrying(() => cluster.currentLeadersOf(name))).topicId
+    this.#updateConfigs(configs, await configsIfDescribed(cluster, name))
+  }
+
+  /** Changes the topic's own configs to `to`, and waits until the leaders have applied them. */
+  async alter(to: ConfigProperties): Promise<void> {
+    const { cluster, name, configs, isDescribed } = this
+    const changes = configChanges(this.asked, to)
+    if (Object.keys(changes).length === 0) return
+    await alterTopicConfigs(cluster, name, changes)
+    this.#updateConfigs(
+      to,
+      isDescribed ? await awaitTopicConfigs(cluster, name, configs, changes) : undefined,
+    )
+  }
+
+  /**
+   * Lists the offset range in the cluster of each of the source's partitions, in their order. It
+   * waits for records that are still being replicated.
+   */
+  ranges(): Promise<TargetLogRange[]> {
+    const places = this.#source.partitions.map(({ partition }) => ({ topic: this.name, partition }))
+    return this.cluster.retrying(async () => {
+      const listed = await listOffsets(this.cluster, places, [LOG_START, LOG_END, HIGH_WATERMARK])
+      return places.map(nameOfPartition).map((name) => {
+        const at = listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
+        if (typeof at !== 'function') throw at
+        const logEndOffset = at(HIGH_WATERMARK).offset
+        if (logEndOffset >= at(LOG_END).offset)
+          return { logStartOffset: at(LOG_START).offset, logEndOffset }
+        throw refusal('NOT_ENOUGH_REPLICAS', `the last records of ${name} are not replicated yet`)
+      })
+    })
+  }
+
+  #updateConfigs(asked: ConfigProperties, described: DescribedTopicConfigs | undefined): void {
+    this.asked = asked
+    this.isDescribed = described !== undefined
+    const defaults = withoutConfigs(this.configs.effective, Object.keys(this.configs.own))
+    this.configs = described ?? { own: asked, effective: { ...defaults, ...asked } }
+    this.#validations.clear()
+  }
+
+  /**
+   * Learns the default configs by validating the topic's creation. That also checks the numbers of
+   * partitions and replicas, once for all topics that have the same.
+   */
+  async #findDefaults({ defaults }: TargetCluster): Promise<void> {
+    const key = `${this.partitionCount} ${this.replicationFactor}`
+    if (!defaults.has(key)) {
+      const request = this.#create({}, this.partitionCount, VALIDATE)
+      defaults.set(
+        key,
+        objectionTo(request).then((error) => (error === undefined ? request : undefined)),
+      )
+    }
+    const created = await defaults.get(key)
+    if (created === undefined) this.#validatedPartitions = this.partitionCount
+    else this.#learnDefaults(created, {})
+  }
+
+  async #objectionTo(configs: ConfigProperties): Promise<Objection> {
+    const key = JSON.stringify(Object.entries(configs).sort())
+    if (!this.#validations.has(key)) this.#validations.set(key, await this.#ask(configs))
+    return this.#validations.get(key)
+  }
+
+  async #ask(configs: ConfigProperties): Promise<Objection> {
+    const { cluster, name, partitionCount } = this
+    if (this.topicId !== undefined)
+      return objectionTo(
+        alterTopicConfigs(cluster, name, configChanges(this.asked, configs), VALIDATE),
+      )
+    const error = await objectionTo(this.#create(configs, this.#validatedPartitions, VALIDATE))
+    if (error === undefined || this.#validatedPartitions === partitionCount) return error
+    // A policy may demand more partitions.
+    return objectionTo(this.#create(configs, partitionCount, VALIDATE))
+  }
+
+  async #create(
+    configs: ConfigProperties,
+    partitions: number,
+    options?: typeof VALIDATE,
+  ): Promise<CreatedTopic> {
+    const { cluster, name, replicationFactor } = this
+    const created = await createTopic(
+      cluster,
+      { name, partitions, replicationFactor, configs },
+      options,
+    )
+    if (created === undefined)
+      throw refusal('TOPIC_ALREADY_EXISTS', `the topic ${name} was created meanwhile`, {
+        hint: 'repeat the command',
+      })
+    this.#learnDefaults(created, configs)
+    return created
+  }
+
+  #learnDefaults({ replicationFactor, effective }: CreatedTopic, asked: ConfigProperties): void {
+    this.replicationFactor ??= replicationFactor ?? undefined
+    const defaults = { ...withoutConfigs(effective, Object.keys(asked)), ...this.configs.effective }
+    this.configs = { effective: defaults, own: {} }
+  }
+}

@@ -1,0 +1,192 @@
+/**
+ * The loop that every command uses to read a pass, which is one ordered walk over the selected
+ * records of a partition (read/partition/listing-pass.ts). It hands records to the caller's callbacks,
+ * and turns damage into an error or into an omission, which is a part that the answer lacks
+ * (sources/omission.ts).
+ */
+import { unlessAborted } from '../base/concurrency/unless-aborted.ts'
+import { whileWaiting } from '../base/concurrency/while-waiting.ts'
+import type { KafkatsError } from '../base/errors.ts'
+import { isBatchDamage, knownBaseOffset } from './damage.ts'
+import type { PieceCut, FinishedPiece } from './pieces/piece-cut.ts'
+import type { ReadEvent, SelectedBatch, PartitionPass } from './partition/listing-pass.ts'
+import type { PartitionSource } from './partition-source.ts'
+import type { RecordWindow } from './selection/record-window.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
+import type { Omission } from '../sources/omission.ts'
+
+/**
+ * The loop yields to the event loop only after this many bytes of batches, because yielding costs
+ * more than reading a small batch.
+ */
+const YIELD_AFTER_BYTES = 8 * 1024
+
+export interface ConsumeOptions {
+  /**
+   * Whether to continue after damage, at the next valid batch, and report an omission instead of
+   * throwing.
+   */
+  readonly skipDamaged: boolean
+  /**
+   * Whether the caller will continue when the log grows, so that an incomplete last batch is not
+   * damage.
+   */
+  readonly follow?: boolean | undefined
+  /**
+   * Returns whether an incomplete last batch was left by a killed writer, and is to be taken as the
+   * log end.
+   */
+  readonly isTorn?: ((error: KafkatsError) => boolean) | undefined
+  /**
+   * Receives each selected batch, and returns false to stop. Reading the batch's records throws if
+   * they are damaged.
+   */
+  readonly take: (selected: SelectedBatch) => boolean | Promise<boolean>
+  /**
+   * Receives the records of many intact batches at once where the pass can offer that, and returns
+   * false to stop.
+   */
+  readonly takeWindow?: ((window: RecordWindow) => boolean | Promise<boolean>) | undefined
+  /**
+   * Called before each piece, which is a byte range that a worker may read
+   * (read/pieces/pieces.ts), whichever thread then reads it. It is called only if the
+   * selection has an `output`, and returns false to stop.
+   */
+  readonly onCut?: ((cut: PieceCut) => boolean | Promise<boolean>) | undefined
+  /** Receives the output that a worker has made of a piece, and returns false to stop. */
+  readonly takePiece?: ((made: FinishedPiece) => boolean | Promise<boolean>) | undefined
+  /**
+   * Receives the number of bytes that the pass has gone through without delivering a batch, and
+   * returns false to stop.
+   */
+  readonly onPassed?: ((bytes: number) => boolean) | undefined
+  readonly onNote: (text: string) => void | Promise<void>
+  readonly onOmission: (omission: Omission) => void | Promise<void>
+  /**
+   * Stops the loop even while the pass waits, as it does for a cluster whose request is being
+   * retried.
+   */
+  readonly signal?: AbortSignal | undefined
+  /**
+   * Called when the pass has to wait, such as for a cluster's response, so that the output can be
+   * flushed.
+   */
+  readonly onWait?: (() => Promise<void>) | undefined
+  /** Lets the event loop handle signals and streams. It returns undefined if no pause is due. */
+  readonly yieldToEventLoop: () => Promise<void> | undefined
+}
+
+/**
+ * Reads a pass to its end. It throws at the first damage, and at an incomplete last batch unless a
+ * writer is at work. With `skipDamaged` both become omissions. Lost offsets are always reported as
+ * omissions, and never end the pass.
+ *
+ * @returns `end` at the log end, where more may come with `follow`; `done` after the last record of
+ * the selection; `stopped` if a callback or the signal stopped it
+ */
+export async function consume(
+  pass: PartitionPass,
+  source: Pick<PartitionSource, 'isBeingWritten'>,
+  options: ConsumeOptions,
+): Promise<'end' | 'done' | 'stopped'> {
+  const waitFor = whileWaiting(options.onWait)
+  const { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop } = options
+  const damaged = (text: string): void | Promise<void> =>
+    options.onOmission({ cause: 'damaged', text })
+  let damage: KafkatsError | undefined
+  let unyieldedBytes = 0
+  let isAfterBatch = false
+  for (;;) {
+    const window: RecordWindow | undefined =
+      isAfterBatch && takeWindow !== undefined ? pass.nextWindow() : undefined
+    const found: ReturnType<PartitionPass['next']> = window
+      ? { kind: 'window', window }
+      : pass.next()
+    // A pass over a directory answers synchronously, which saves an `await` for each event.
+    const event: ReadEvent | undefined =
+      found instanceof Promise ? await waitFor(unlessAborted(found, signal)) : found
+    if (signal?.aborted === true) return 'stopped'
+    if (event === undefined) return pass.isDone ? 'done' : 'end'
+    isAfterBatch = event.kind === 'batch' || event.kind === 'window'
+    switch (event.kind) {
+      case 'window':
+        if ((await takeWindow?.(event.window)) !== true) return 'stopped'
+        break
+      case 'batch':
+        try {
+          const taken = take(event)
+          if (!(typeof taken === 'boolean' ? taken : await taken)) return 'stopped'
+        } catch (error) {
+          if (!isBatchDamage(error) || !skipDamaged) throw error
+          const { batch, position, segment } = event
+          await damaged(
+            `skipped the batch at byte ${position} of ${segment}, offset ${knownBaseOffset(batch)}: ${error.message}`,
+          )
+        }
+        unyieldedBytes += event.batch.sizeInBytes
+        if (unyieldedBytes < YIELD_AFTER_BYTES) continue
+        break
+      case 'cut':
+        if ((await options.onCut?.(event)) === false) return 'stopped'
+        break
+      case 'piece':
+        if ((await options.takePiece?.(event)) !== true) return 'stopped'
+        break
+      case 'passed':
+        if (onPassed?.(event.bytes) === false) return 'stopped'
+        break
+      case 'note':
+        await onNote(event.text)
+        break
+      case 'omission':
+        await options.onOmission(event)
+        break
+      case 'gap':
+        break
+      case 'damage':
+        if (!skipDamaged) throw event.error
+        damage = event.error
+        break
+      case 'skipped': {
+        const { bytes, position, file, unproven } = event
+        const records = unproven?.() ?? 0
+        const left =
+          records === 0
+            ? ''
+            : `; "kafkats dump ${shellQuoted(file)} --skip-damaged --print-data-log" still shows ${records === 1 ? 'a record' : `${records} records`} there`
+        await damaged(
+          `skipped ${bytes} bytes at byte ${position} of ${file}: ${damage?.message ?? 'damaged'}${left}`,
+        )
+        break
+      }
+      case 'corrected': {
+        const { position, file, correction } = event
+        const { field, before, after } = correction
+        await damaged(
+          `corrected ${field} ${before} to ${after}, the only value that fits, at byte ${position} of ${file}: ${damage?.message ?? 'damaged'}`,
+        )
+        break
+      }
+      case 'doubted':
+        await damaged(
+          `kept the batch at byte ${event.position} of ${event.file}, although its offsets may be false: ${damage?.message ?? 'damaged'}`,
+        )
+        break
+      case 'tail': {
+        if (options.follow === true) return 'end'
+        const { error } = event
+        const place = `${error.file ?? ''}, byte ${error.position ?? 0}`
+        if (source.isBeingWritten()) {
+          await onNote(`the log ends inside a batch, which is being written: ${place}`)
+        } else if (options.isTorn?.(error) === true) {
+          await onNote(`the log ends inside a batch that its writer did not finish: ${place}`)
+        } else if (skipDamaged) {
+          await damaged(`left out the end of the log: ${error.message} (${place})`)
+        } else throw error
+        return 'done'
+      }
+    }
+    unyieldedBytes = 0
+    await yieldToEventLoop()
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Infers the partition count of a topic from the logs in a log directory, when there is no metadata
+ * that gives it.
+ */
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { isDataError } from '../../base/machine-failure.ts'
+import { readGroupRecord, readTransactionRecord } from '../../kafka/protocol/coordinator-record.ts'
+import type { LogManager, ManagedLog } from '../../storage/index.ts'
+import { coordinatorPartition } from '../../kafka/internal-topics/coordinator-partition.ts'
+
+/** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */
+const DEFAULT_COUNT = 50
+/** The highest partition count that is tried. */
+const MAX_COUNT = 10_000
+/** The number of keys that are sampled from each partition. */
+const SAMPLED_KEYS = 100
+
+/**
+ * Infers the partition count of a topic of which the log directory may hold only some partitions,
+ * as one node of a larger cluster does.
+ *
+ * The coordinators place a group or a transactional id by its hash modulo the partition count. For
+ * their two topics, the result is therefore a count that puts every sampled key into the partition
+ * where it was found. For other topics, or if no key is found or no count fits, it is the highest
+ * partition plus one.
+ */
+export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'>): number {
+  const own = [...logs.logs.values()].filter((each) => each.topic === topic)
+  const known = Math.max(-1, ...own.map(({ partition }) => partition)) + 1
+  if (topic !== OFFSETS_TOPIC && topic !== TRANSACTIONS_TOPIC) return known
+  const places = own.flatMap((each) =>
+    keysOf(each).map((key) => ({ key, partition: each.partition })),
+  )
+  if (places.length === 0) return known
+  const fits = (count: number): boolean =>
+    count >= known &&
+    places.every(({ key, partition }) => coordinatorPartition(key, count) === partition)
+  const likely = own.length === known ? [known, DEFAULT_COUNT] : [DEFAULT_COUNT]
+  const found = likely.find(fits)
+  if (found !== undefined) return found
+  for (let count = known; count <= MAX_COUNT; count++) if (fits(count)) return count
+  return known
+}
+
+/** Samples the group ids or transactional ids in a partition, up to the first damage. */
+function keysOf({ topic, log }: ManagedLog): readonly string[] {
+  const keys = new Set<string>()
+  try {
+    for (const batch of log.uncheckedBatches()) {
+      if (batch.isControl) continue
+      for (const { key } of batch.records()) {
+        const name = key === null ? undefined : nameIn(topic, key)
+        if (name !== undefined) keys.add(name)
+      }
+      if (keys.size >= SAMPLED_KEYS) break
+    }
+  } catch (error) {
+    if (!isDataError(error)) throw error
+  }
+  return [...keys]
+}
+
+function nameIn(topic: string, key: Buffer): string | undefined {
+  const record = { key, value: null }
+  if (topic === TRANSACTIONS_TOPIC) return readTransactionRecord(record).key.transactionalId
+  const found = readGroupRecord(record)
+  if (found === undefined) return undefined
+  return 'group' in found.key ? found.key.group : found.key.groupId
+}
