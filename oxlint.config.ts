@@ -60,7 +60,7 @@ export default defineConfig({
   overrides: [
     {
       // A broker must not depend on what a test's fake timers replace: see src/base/platform/timers.ts.
-      files: ['src/{base/collections,base/concurrency,client,server,storage}/**'],
+      files: ['src/{base/collections,base/concurrency,kafka/client,server,storage}/**'],
       env: { node: true },
       rules: {
         'no-restricted-globals': [

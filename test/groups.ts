@@ -7,9 +7,12 @@ const LONG_TESTS = [
   // Campaigns: a fault at every operation, random inputs, or every command on every kind of damage.
   '**/*.crash.test.ts',
   '**/*.property.test.ts',
-  'commands/{damaged-side-files,every-consent,every-damage,every-source,every-writer,hostile-folders}.test.ts',
-  'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
-  'commands/{changing-log,failed-syncs,unreadable-files,wrong-checksums}.test.ts',
+  'commands/all/{every-consent,every-damage,every-source,every-writer,hostile-dirs}.test.ts',
+  'commands/damage/side-files.test.ts',
+  'commands/histories/{backups,clusters,healthy-logs,small-logs}.test.ts',
+  'commands/all/changing-log.test.ts',
+  'commands/damage/{unreadable-nearby-files,wrong-checksums}.test.ts',
+  'commands/writers/failed-syncs.test.ts',
   'library-damage.test.ts',
   'formats/encode/inputs.test.ts',
   'operations/library.test.ts',
@@ -25,7 +28,8 @@ const LONG_TESTS = [
   // Limits and fairness, which show only with thousands of items or many megabytes.
   'cli/heap.test.ts',
   'server/cluster-broker/{forwarding,publication,turns}.test.ts',
-  'commands/{import-memory,large-value}.test.ts',
+  'commands/all/large-value-memory.test.ts',
+  'commands/import/memory.test.ts',
   'sources/scan/work.test.ts',
   'render/large-values.test.ts',
   'server/{limit-settings,limits,uncounted-memory}.test.ts',
@@ -38,7 +42,7 @@ const LONG_TESTS = [
   'storage/segments/stepwise-decompression.test.ts',
   'storage/transfer/transfer.test.ts',
   'sources/objects/archive-memory.test.ts',
-  'operations/record-log/{long-running,read-holds}.test.ts',
+  'open-log/{long-running,read-pins}.test.ts',
   'read/transactions/many-transactions.test.ts',
   // Each case starts workers, for the work itself or for the AWS SDK.
   'operations/repair/{plans-ahead,whole-disk}.test.ts',
@@ -50,7 +54,7 @@ const LONG_TESTS = [
   // Benchmarks and other programs, which start many processes.
   'benchmarks/*.test.ts',
   'cli/{bundle,stored-code}.test.ts',
-  'commands/{bench,bench-stream}.test.ts',
+  'commands/bench/{bench,stream}.test.ts',
   'demo.test.ts',
   'jest/jest.test.ts',
   'support/kafka/guard.test.ts',
@@ -63,10 +67,11 @@ const LONG_TESTS = [
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   long: LONG_TESTS,
   commands: [
-    '{cli,commands/*,compatibility,docs}/**/*.test.ts',
-    'commands/!(append.test|bench-write.test|dump-index.test|read.test|truncate.test|verify.test).test.ts',
+    '{cli,compatibility,docs}/**/*.test.ts',
+    'commands/!(dump-index.test).test.ts',
+    'commands/*/!(append.test|write.test|read.test|truncate.test|verify.test).test.ts',
   ],
-  server: ['{client,mirror,server/*}/**/*.test.ts', 'server/!(broker.test).test.ts'],
+  server: ['{kafka/client,mirror,server/*}/**/*.test.ts', 'server/!(broker.test).test.ts'],
   quick: [EVERY_FILE],
 }
 

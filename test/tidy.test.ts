@@ -15,31 +15,33 @@ const MIN_EXAMPLES = 2
 
 const ENGINE = ['base', 'records', 'storage']
 /** What both the toolkit and the broker stand on. */
-const SHARED = [...ENGINE, 'protocol', 'schema-types', 'internal-topics']
-const TOOLKIT = ['sources', 'formats', 'operations', 'render']
+const SHARED = [...ENGINE, 'kafka/protocol', 'kafka/schema-types', 'kafka/internal-topics']
+const TOOLKIT = ['sources', 'read', 'formats', 'operations', 'render']
 
-/** Each entry of src is a layer, and may import the layers that are listed for it. */
+/** Each entry of src or of src/kafka is a layer, and may import the layers that are listed for it. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   base: [],
   records: ['base'],
   storage: ['base', 'records'],
-  assignors: ['base'],
-  protocol: ['base', 'records'],
-  'schema-types': ['base'],
-  'internal-topics': [...ENGINE, 'protocol', 'schema-types'],
-  client: SHARED,
+  'kafka/assignors': ['base'],
+  'kafka/protocol': ['base', 'records'],
+  'kafka/schema-types': ['base'],
+  'kafka/internal-topics': [...ENGINE, 'kafka/protocol', 'kafka/schema-types'],
+  'kafka/client': SHARED,
   // The toolkit.
   sources: SHARED,
-  formats: [...SHARED, 'client', 'sources'],
-  operations: [...SHARED, 'assignors', 'client', 'sources', 'formats'],
-  render: [...SHARED, 'assignors', 'sources', 'formats', 'operations'],
+  read: [...SHARED, 'sources'],
+  formats: [...SHARED, 'kafka/client', 'sources', 'read'],
+  operations: [...SHARED, 'kafka/assignors', 'kafka/client', 'sources', 'read', 'formats'],
+  'open-log': [...SHARED, 'sources', 'read', 'operations'],
+  render: [...SHARED, 'kafka/assignors', 'sources', 'read', 'formats', 'operations'],
   // The broker.
-  server: [...SHARED, 'assignors', 'client'],
-  mirror: [...SHARED, 'client', 'server'],
+  server: [...SHARED, 'kafka/assignors', 'kafka/client'],
+  mirror: [...SHARED, 'kafka/client', 'server'],
   // The command line.
   cli: ['base', ...TOOLKIT, 'server'],
   commands: [...SHARED, ...TOOLKIT, 'server', 'mirror', 'cli'],
-  'index.ts': [...ENGINE, 'assignors', 'operations'],
+  'index.ts': [...ENGINE, 'kafka/assignors', 'open-log'],
 }
 
 /**
@@ -56,12 +58,14 @@ const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> 
     ...['objects', 'tiered'],
     ...['scan', 'dry-run'],
     ['locate', 'losses'],
-    ...['outcomes', 'parallel', 'start-checks', 'read', 'mount'],
+    ...['outcomes', 'parallel', 'start-checks', 'mount'],
   ],
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
-    ...['verify', 'dump', 'diff', 'repair', 'summary', 'append', 'stream', 'groups', 'copy'],
-    ...['report', 'bench', 'assign', 'library', 'record-log', 'cluster'],
+    ...['verify', 'dump', 'dump-index', 'diff'],
+    ...['repair', 'reindex', 'recover', 'truncate', 'retain', 'compact', 'erase'],
+    ...['summary', 'stats', 'transactions', 'append', 'stream', 'groups', 'copy', 'export'],
+    ...['report', 'bench', 'assign', 'library', 'cluster', 'restore'],
     ...['append/run.ts', 'import', 'read', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],
@@ -70,8 +74,11 @@ const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> 
 /** Layers that other layers take only through a door, and which file that is. */
 const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
-/** The broker does not repeat the rules for what is lost, so one of its files may import one of the toolkit's. */
+/** The imports that point sideways or up, by the importing file. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
+  // The places of remote segments are themselves the records of a topic.
+  'sources/mount/tiered-partitions.ts': 'read/partition/listing-reader.ts',
+  // The broker does not repeat the rules for what is lost.
   'server/start/prior-losses.ts': 'sources/losses/log-dir-losses.ts',
 }
 
@@ -124,7 +131,10 @@ interface Import {
 const slashed = (path: string): string => path.split(sep).join('/')
 
 function layerOf(file: string): string {
-  return file.split('/')[0] ?? file
+  return file
+    .split('/')
+    .slice(0, file.startsWith('kafka/') ? 2 : 1)
+    .join('/')
 }
 
 /** Relative to the directory, with `/`. */
@@ -233,7 +243,7 @@ describe('imports', () => {
 
   it('keep the client out of a broker that runs alone', () => {
     const found = imports.filter(
-      ({ from, to = '' }) => layerOf(from) === 'server' && layerOf(to) === 'client',
+      ({ from, to = '' }) => layerOf(from) === 'server' && layerOf(to) === 'kafka/client',
     )
     expect([...new Set(found.map(({ from }) => partOf(from)))]).toEqual([
       'server/cluster-broker',
@@ -245,7 +255,7 @@ describe('imports', () => {
     const { outputText } = ts.transpileModule(texts.get('index.ts') ?? '', {
       compilerOptions: { module: ts.ModuleKind.ESNext, verbatimModuleSyntax: true },
     })
-    expect(outputText.match(/\w+.'\.\/operations/g)).toEqual(["import('./operations"])
+    expect(outputText.match(/\w+.'\.\/open-log/g)).toEqual(["import('./open-log"])
   })
 
   it('form no cycle', () => {
@@ -276,8 +286,8 @@ describe('the rules themselves', () => {
     expect(check('server/a.ts', "import { Log } from '../storage/log.ts'")).toEqual([
       'server takes storage through src/storage/index.ts only',
     ])
-    expect(check('sources/scan/a.ts', "import { x } from '../read/b.ts'")).toEqual([
-      'sources/scan may not import read',
+    expect(check('sources/scan/a.ts', "import { x } from '../mount/b.ts'")).toEqual([
+      'sources/scan may not import sources/mount',
     ])
     expect(check('operations/a.ts', "import ora from 'ora'")).toEqual([
       'operations knows nothing of terminals, but imports ora',
