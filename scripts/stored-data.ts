@@ -41,7 +41,7 @@ export const COMMITTED = [
   { partition: 1, offset: '10' },
 ]
 
-/** The own configs of the topic `none` in `restoring`, which an interrupted restore has replaced. Its journal is in `state`. */
+/** The own configs of the topic `none` in `prepareRestore`, which an interrupted restore has replaced. Its journal is in `state`. */
 export const OWN_CONFIGS = {
   'retention.ms': '315360000000',
   'message.timestamp.type': 'LogAppendTime',

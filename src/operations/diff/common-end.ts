@@ -22,7 +22,7 @@ export interface CommonEnd {
   /** The first batch of the follower that the leader is known not to have. */
   divergent?: { readonly offset: bigint; readonly reason: DivergenceReason }
   /**
-   * Damage in the leader's log that prevents the comparison of a batch between `commonTo` and
+   * Damage in the leader's log that prevents the comparison of a batch between `commonEndOffset` and
    * `divergent`.
    */
   damage?: DamagedOffsets | undefined

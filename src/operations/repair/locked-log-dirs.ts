@@ -83,7 +83,7 @@ export class LockedLogDirs {
   }
 
   /**
-   * Carries out a plan. Some of its files may keep temporary names until `LockedRoot.nameDrafts` is
+   * Carries out a plan. Some of its files may keep temporary names until `LockedLogDir.renameDrafts` is
    * called.
    * @returns the result of the repair, or undefined, with nothing changed, if the partition has
    * changed since it was planned

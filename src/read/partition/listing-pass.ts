@@ -475,7 +475,7 @@ export class ListingPass {
     return isAborted === (this.#transactions?.isAborted(batch) ?? !this.#isCommitted(batch))
   }
 
-  /** See {@link SourcePass.nextWindow}. */
+  /** See {@link PartitionPass.nextWindow}. */
   nextWindow(): RecordWindow | undefined {
     if (this.#isDone || this.#selection.delivers !== undefined) return undefined
     const stable = Number(

@@ -502,7 +502,7 @@ export class GroupCoordinator {
   /**
    * Returns the steps that delete the offsets of topics which were removed from the metadata. They
    * also work during a shutdown. If `__consumer_offsets` itself is among the topics, all groups are
-   * unloaded first. See {@link DeletedTopics.remove}.
+   * unloaded first. See {@link DeletedTopicOffsets.remove}.
    */
   topicsDeleted(topics: readonly string[], maxSlices?: number): Iterable<void> {
     const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)

@@ -34,7 +34,7 @@ const UNREAD_MS = 1000
 const SMALL_SHARE = 1 / 8
 /**
  * The multiple of the limit from which a response counts against its own lane, whatever its
- * `longLane`.
+ * `grownLane`.
  */
 const MAX_EXCESS = 3
 
@@ -117,7 +117,7 @@ export class ResponseBudget {
 }
 
 /**
- * Returns the `longLane` of a JoinGroup or SyncGroup response, and undefined for other APIs. A
+ * Returns the `grownLane` of a JoinGroup or SyncGroup response, and undefined for other APIs. A
  * group can grow while such a request waits, so its response may be far larger than its lane
  * suggests. Pausing that lane would hold up all small groups.
  */

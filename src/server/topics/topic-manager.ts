@@ -265,7 +265,7 @@ export class TopicManager {
   /**
    * Deletes a topic. It is deleted once that is in the metadata, which is written first. A
    * directory that then cannot be renamed causes an error, and becomes stray at the next start. So
-   * does a directory whose rename is undone by a power loss; `BrokerLogs.syncRoot` makes the
+   * does a directory whose rename is undone by a power loss; `BrokerLogs.syncLogDir` makes the
    * renames durable.
    * @returns false if another request has deleted the topic first
    */

@@ -62,7 +62,7 @@ export interface MountOptions extends S3Options {
   /** The only topics that will be read, or undefined for all. */
   readonly topics?: TopicSelection | undefined
   /**
-   * Whether only a few records will be read, through a `RecordSource`. The remote segments then
+   * Whether only a few records will be read, through a `PartitionSource`. The remote segments then
    * need not all be examined in advance.
    */
   readonly readsLittle: boolean

@@ -390,7 +390,7 @@ export class LogState {
   }
 
   /**
-   * Registers a pass of the cleaner, so that {@link endCleaning} can abort it when another
+   * Registers a pass of the cleaner, so that {@link abortCleaning} can abort it when another
    * operation needs the segments.
    */
   beginCleaning(steps: Steps<unknown>): void {

@@ -34,7 +34,7 @@ export interface DescribedBroker extends SizedBroker {
 
 /**
  * Sends DescribeLogDirs to each broker at most once. A failure is not retried, and becomes an
- * `Obstacle` in the result, which is the reason why sizes are missing.
+ * `MeasuringObstacle` in the result, which is the reason why sizes are missing.
  */
 export class LogDirSizes {
   /** Returns the sizes of one broker, and waits for it until the request times out. */
