@@ -63,7 +63,7 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
  * The everyday flags (cli/flags/everyday.ts) and the flags without a group come before all of them.
  */
 export const FLAG_GROUPS = [
-  'TOPIC', // which topic and partition of a root or a cluster
+  'TOPIC', // which topic and partition of a log directory or a cluster
   'FILTER', // which records, by what is in them
   'RANGE', // which records or batches
   'RESET', // which offsets of a group move, and where to

@@ -116,7 +116,7 @@ An incomplete last batch counts as damage unless it is being written.`
       if (tail !== undefined) this.note(tail)
       return result
     } catch (error) {
-      // It is no error if the reader of stdout has exited, as `head` does.
+      // A reader of stdout may exit early, as `head` does, and that is no error.
       if (to.kind !== 'stdout' || !(error instanceof ConnectionLostError)) throw error
       if (!isClosedPipe(error.cause)) throw error
       return undefined

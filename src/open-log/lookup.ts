@@ -120,8 +120,8 @@ function matchesEpochCache(
 
 /**
  * Returns the record at `offset` from a batch, or undefined if the batch is transactional, too
- * large, or has a doubtful header. Throws for a wrong checksum.
- * @param place.expected the offset after the preceding batch
+ * large, or has a doubtful header. Throws for a wrong checksum. `expected` is the offset after the
+ * preceding batch.
  */
 function recordIn(
   log: Log,

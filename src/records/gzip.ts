@@ -143,7 +143,8 @@ function inflate(
     const options = {
       info: true,
       chunkSize,
-      maxOutputLength: Math.max(1, output.room), // node wants at least 1; add() checks the exact limit
+      // Node requires a limit of at least 1. `add` checks the exact limit.
+      maxOutputLength: Math.max(1, output.room),
     }
     return inflateRawSync(body, options) as unknown as Inflated
   } catch (cause) {

@@ -97,7 +97,8 @@ export function writeLz4(bytes: Buffer, magic: number): Buffer[] {
     if (packedLength >= raw.length) {
       pieces.push(uint32((raw.length | STORED_BIT) >>> 0), raw)
     } else {
-      packed.writeUInt32LE(packedLength, 0) // the frame's length replaces the library's
+      // The block length of the frame format overwrites the length that the library prepends.
+      packed.writeUInt32LE(packedLength, 0)
       pieces.push(packed)
     }
   }

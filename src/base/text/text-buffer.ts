@@ -101,7 +101,8 @@ export class TextBuffer {
 
   /** Appends any string as UTF-8. */
   text(text: string): void {
-    const at = this.#reserve(text.length * 3) // what a UTF-16 unit takes at most
+    // A UTF-16 code unit takes at most 3 bytes in UTF-8.
+    const at = this.#reserve(text.length * 3)
     this.#length = at + this.#buffer.write(text, at, 'utf8')
   }
 

@@ -94,7 +94,8 @@ export function readAnyMetadataRecord(value: Buffer): AnyMetadataRecord {
   try {
     return { record: readWhole(reader, message, knownVersion, version), newer }
   } catch (error) {
-    if (error instanceof MalformedMessageError) checkVersion(message, version) // names the versions
+    // `checkVersion` throws a better error, which names the supported versions.
+    if (error instanceof MalformedMessageError) checkVersion(message, version)
     throw error
   }
 }

@@ -5,7 +5,7 @@ import type { FileSystem } from '../../storage/index.ts'
  * terminal and the signals of the process.
  */
 export interface AppendContext {
-  /** Aborts at Ctrl-C or SIGTERM, once signals are deferred. */
+  /** A signal that aborts at Ctrl-C or SIGTERM, once `deferSignals` has been called. */
   readonly signal: AbortSignal
   /** Keeps signals from ending the process. An append calls it before its first write. */
   readonly deferSignals: () => void

@@ -1,4 +1,7 @@
-/** The places to which `append`, `import` and `copy` can write, and the way into those on disk. */
+/**
+ * Defines the destinations to which `append`, `import` and `copy` can write, and appends to those
+ * that are on disk.
+ */
 import { dirname } from 'node:path'
 import type { ClusterClientOptions } from '../../kafka/client/cluster.ts'
 import { redpandaNote } from '../../sources/locate/nested-log-dirs.ts'
@@ -79,7 +82,7 @@ export async function appendToDisk(
   )
 }
 
-/** Prints a note if the directory is one of Redpanda, whose files differ, and defers signals. */
+/** Defers signals, and prints a note if the directory belongs to Redpanda, whose files differ. */
 export function beforeFirstWrite(target: DiskDestination, context: AppendContext): void {
   const note = redpandaNote(target.kind === 'root' ? target.logDir : dirname(target.dir))
   if (note !== undefined) context.onNote(note)

@@ -29,7 +29,10 @@ import { limitOf } from './throughput.ts'
  */
 const MAX_SPOOL_MS = 3000
 
-/** The records of the input, and the files that they are still to be read from. `--value` has none. */
+/**
+ * The records of the input, and the files from which they will be read. There are no files if
+ * `--value` gives the records.
+ */
 export interface AppendInput {
   readonly groups: RecordGroups
   readonly files?: InputFiles
@@ -49,13 +52,18 @@ export interface AppendRequest {
   readonly isNdjson: boolean
   /** Whether somebody types the input on the terminal, where a progress line would be in the way. */
   readonly isTyped: boolean
-  /** Is set if the input holds encoded batches, which are appended as they are. */
+  /**
+   * The options for an input of encoded batches, which are appended as they are. Undefined for any
+   * other input.
+   */
   readonly batches: Pick<Parameters<typeof batchFeed>[1], 'as' | 'allowLowerEpoch'> | undefined
-  /** What is added to each record, and how long a record may wait for its batch to fill. */
+  /**
+   * The fields that are added to each record, and how long a record may wait for its batch to fill.
+   */
   readonly records: Omit<FeedOptions, 'now' | 'limit' | 'signal' | 'onProgress' | 'onNote'>
   /** The timestamp of records that have none. The default is the current time. */
   readonly timestamp: bigint | undefined
-  /** The largest number of records per second. */
+  /** The maximum number of records per second, or undefined for no limit. */
   readonly throughput: number | undefined
   readonly partitioning: Pick<ChooserOptions, 'named' | 'preferred' | 'onPreferred'>
   /** Whether the user has named the one partition that gets all records. */
@@ -70,7 +78,10 @@ export interface AppendRequest {
 
 type Outcome = FeedOutcome<AppendedTotals>
 
-/** Appends the input. If that ends early, the outcome has the error and the totals of what stays. */
+/**
+ * Appends the input. If the append ends early, the outcome has the error and the totals of the
+ * records that remain in the log.
+ */
 export async function runAppend(request: AppendRequest, context: AppendContext): Promise<Outcome> {
   const { target, paths, isNdjson, now } = request
   const { signal, onNote } = context
@@ -118,7 +129,7 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
     return appendToPartitionDir(target.dir, { ...writing, onNote }, batches)
   }
 
-  // Under a limit, the bytes that have been read say little about what has been appended.
+  // Under a throughput limit, the bytes that have been read say little about the progress.
   const isHidden = request.isTyped || limit !== undefined
   return context.withProgress({ text: 'Appending', totalBytes, isHidden }, append).finally(() => {
     limit?.close()

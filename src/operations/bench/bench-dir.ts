@@ -140,7 +140,8 @@ export class BenchDir {
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
     this.close()
-    process.kill(process.pid, signal) // now without our listener: the process ends as it would have
+    // `close` has removed this listener, so the signal ends the process in the default way.
+    process.kill(process.pid, signal)
   }
 }
 

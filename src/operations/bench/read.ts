@@ -25,7 +25,8 @@ export class ReadSubject implements BenchSubject {
   constructor(mode: BenchMode, resources: BenchResources) {
     this.mode = mode
     this.#resources = resources
-    resources.workloads.of(mode) // refuses here what it cannot make
+    // The workload is built here, so that an impossible one is refused before any measurement.
+    resources.workloads.of(mode)
   }
 
   async prepare(): Promise<void> {

@@ -10,7 +10,7 @@ import type { RetentionLimits } from '../append/retention-limits.ts'
  * start, so such a record protects older ones that are appended after it. The request needs only
  * the ACL DESCRIBE.
  * @param limits the topic's retention limits, which say what is recent
- * @param usual the limits of Kafka's defaults, given if the user may not see the topic's configs.
+ * @param defaultLimits Kafka's default limits, given if the user may not see the topic's configs.
  * The ages of the topic's records then show what it keeps.
  */
 export async function listPrecedingRecords(

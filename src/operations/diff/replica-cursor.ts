@@ -74,9 +74,10 @@ export class ReplicaCursor {
           this.#reportTail(event.error)
           return
         case 'gap':
-        case 'corrected': // not asked for
-        case 'doubted': // not asked for
-        case 'stop': // not asked for
+        // The cursor does not ask for the next three kinds of event.
+        case 'corrected':
+        case 'doubted':
+        case 'stop':
           break
       }
     }

@@ -86,7 +86,8 @@ function mapRows(
   const mark = (type: IndexType, position: number): void => {
     const cell = logBytes === 0 ? 0 : Math.floor((position * cells) / logBytes)
     const count = counts[type][cell]
-    if (count !== undefined) counts[type][cell] = count + 1 // one that points outside has no cell
+    // An index entry that points outside the log has no cell.
+    if (count !== undefined) counts[type][cell] = count + 1
   }
   let position = 0
   let widestGapBytes = 0

@@ -27,12 +27,12 @@ export interface ImportRequest {
   readonly target: Destination
   readonly paths: readonly string[]
   readonly reading: Omit<ImportOptions, 'onNote'>
-  /** Is called once the input is open and its format is known. */
+  /** A callback that runs once the input is open and its format is known. */
   readonly onOpened: (decisions: ImportInput['decisions']) => void
   /** Whether somebody types the input on the terminal, where a progress line would be in the way. */
   readonly isTyped: boolean
   readonly records: Pick<FeedOptions, 'encoding' | 'now' | 'newTimestamps'>
-  /** The largest number of records per second. */
+  /** The maximum number of records per second, or undefined for no limit. */
   readonly throughput: number | undefined
   readonly partitioner: ChooserOptions['named']
   /** Whether `--merge` puts the rows of several partitions into one. */
@@ -40,7 +40,7 @@ export interface ImportRequest {
   /** The number of partitions that the topic is to have. */
   readonly partitions: number | undefined
   readonly writing: Omit<PartitionAppendOptions, 'onNote'>
-  /** The text by which the journal knows this command. It is undefined for a cluster. */
+  /** The text that identifies this command in its journal. It is undefined for a cluster. */
   readonly journalKey: string | undefined
   /** A new directory, which becomes one log instead of a log directory if the rows name no topic. */
   readonly newDir: string | undefined
@@ -60,7 +60,10 @@ export interface ImportDryRun {
 
 type Outcome = FeedOutcome<AppendedTotals>
 
-/** Imports the files. A dry run returns what it has found, or the outcome of a refused append. */
+/**
+ * Imports the files. A dry run returns the number, layout and first few of the records, or the
+ * outcome of the append if that was refused.
+ */
 export async function runImport(
   request: ImportRequest,
   context: AppendContext,

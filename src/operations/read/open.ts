@@ -9,7 +9,7 @@ import {
 import type { OpenedRecords } from '../../read/partition-source.ts'
 import type { TopicsChoice } from '../cluster/chosen-partitions.ts'
 
-/** Where records are read: in the files of a source, or in the topics of a running cluster. */
+/** The place from which records are read: the files of a source, or the topics of a cluster. */
 export interface RecordsPlace {
   readonly source: Source
   /** If this is set, the records come from the cluster and not from `source`. */
@@ -20,7 +20,7 @@ export interface OpenOptions extends PipelineOptions {
   readonly decoding: TypedDecoding
   /** The options of the worker threads and of the first checks, which only files have. */
   readonly files: Parameters<PartitionSourcePipeline['openFiles']>[1]
-  /** Whether the reader can use a part of the answer, as one that prints records can. */
+  /** Whether the caller can use an incomplete answer, as a command that prints records can. */
   readonly deliversPart: boolean
 }
 

@@ -1,7 +1,7 @@
 /**
  * The work of the `read` command, once operations/read/open.ts has opened the selected records. It
  * puts the partitions in order, and counts their records or hands them to a printer. The code that
- * reads, decodes and filters one partition is in read.
+ * reads, decodes and filters one partition is in the directory src/read.
  */
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { countSelectedRecords } from '../../read/count.ts'
@@ -33,11 +33,14 @@ export type ReadOutput =
 export interface OrderedPartitions {
   /** A merge counts as one source, whose batches each name their own partition. */
   readonly sources: readonly PartitionSource[]
-  /** `one` partition, several `in-turn`, or several `merged` into one order. */
+  /**
+   * Whether there is `one` partition, or several that are read `in-turn` or `merged` into one
+   * order.
+   */
   readonly layout: 'one' | 'in-turn' | 'merged'
-  /** Whether a partition is one that has appeared after the read began. */
+  /** Returns whether a partition has appeared after the read began. */
   readonly isAdded: (name: string) => boolean
-  /** Waits until more records may have arrived, if the source can tell. */
+  /** Waits until more records may have arrived. Undefined if the source does not report changes. */
   readonly wait: ((ms: number) => Promise<void>) | undefined
 }
 

@@ -258,7 +258,8 @@ function rebuild(
     logStartOffset: storedStart,
     isTiered,
     highWatermark: 'manual',
-    producerIdExpirationMs: NEVER_MS, // what is in the log, whatever day it is
+    // No producer expires, so that the result depends only on the log and not on the current time.
+    producerIdExpirationMs: NEVER_MS,
     verifiedLogs,
   })
   const { logStartOffset, logEndOffset, loadFindings } = log

@@ -22,7 +22,7 @@ import type { SidePlan, SideWrite } from './side-plan.ts'
  * of a log directory then share one lock, their syncs, and one rewrite of the recovery point
  * checkpoint.
  *
- * Only one log directory is held at a time, because two paths may name the same directory. A dry
+ * Only one log directory is locked at a time, because two paths may name the same directory. A dry
  * run locks nothing, and writes the recovery points to its in-memory file system. The owner must
  * call {@link close}.
  */
@@ -35,7 +35,7 @@ export class LockedLogDirs {
   #dryRunRecoveryPoints: PendingRecoveryPoints | undefined
 
   /**
-   * @param partitionCount the number of partitions to repair. If it is 1, nothing is held here, and
+   * @param partitionCount the number of partitions to repair. If it is 1, nothing is locked here, and
    * the repair takes the locks itself.
    */
   constructor(options: RepairOptions, partitionCount: number) {

@@ -257,7 +257,8 @@ class DensitySums {
       before = position
       const cell = Math.floor(((start + position) * CELLS) / this.#totalBytes)
       const count = this.#cells[cell]
-      if (count !== undefined) this.#cells[cell] = count + 1 // one that points outside has no cell
+      // An index entry that points outside the log has no cell.
+      if (count !== undefined) this.#cells[cell] = count + 1
     }
     this.#widestGapBytes = Math.max(this.#widestGapBytes, size - before)
   }

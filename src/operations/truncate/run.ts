@@ -324,7 +324,8 @@ function moveStart(
       { file: target.displayPath, message: `the log already starts at ${log.logStartOffset}` },
     ]
   }
-  if (offset > log.logEndOffset) log.deleteRecords(offset) // which refuses it
+  // `deleteRecords` is called for its error: it refuses an offset beyond the log end.
+  if (offset > log.logEndOffset) log.deleteRecords(offset)
   // Outside a log directory, and for the metadata log, a log start inside a segment is not stored
   // anywhere. Only whole segments are deleted there.
   const bases = log.segments.map(({ baseOffset }) => baseOffset)

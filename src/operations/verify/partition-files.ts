@@ -99,7 +99,8 @@ export function listPartition(
   for (const name of fileSystem.list(dir)) {
     const path = join(dir, name)
     const stat = fileSystem.stat(path)
-    if (stat === undefined) continue // removed since it was listed
+    // The file has been removed since the directory was listed.
+    if (stat === undefined) continue
     const parsed = parseFileName(name)
     if (stat.isSymbolicLink || (!stat.isFile && !stat.isDirectory)) {
       const what = stat.isSymbolicLink ? 'a symbolic link' : 'not a regular file'

@@ -414,7 +414,9 @@ class PartitionVerification {
   #checkSnapshotNames(logEndOffset: bigint): void {
     const { segments, snapshots } = this.#files
     const { dir } = this.#task
-    for (const offset of this.#pendingSnapshots) this.#readSnapshot(offset) // beyond the log end: only by itself
+    // The remaining snapshots lie beyond the log end, so they are checked without being compared
+    // with the log.
+    for (const offset of this.#pendingSnapshots) this.#readSnapshot(offset)
     const bases = segments.map(({ baseOffset }) => baseOffset)
     const start = highest(bases[0] ?? 0n, this.#logStartOffset)
     const known = new Set(bases)

@@ -515,7 +515,8 @@ function readMarker(
       return marker === undefined ? undefined : { marker, timestamp: record.timestamp }
     }
   } catch (error) {
-    if (!isDataError(error)) throw error // the check of control batches reports it
+    // A damaged marker is ignored here, because the check of control batches reports it.
+    if (!isDataError(error)) throw error
   }
   return undefined
 }

@@ -6,7 +6,7 @@
  * operations/verify/source.ts drives.
  *
  * A finding may come with a `Cure`, the remedy that its hint recommends. The findings of a
- * partition are held back until it is known which remedies work there.
+ * partition are buffered until it is known which remedies work there.
  */
 import { dirname, join, resolve, sep } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'

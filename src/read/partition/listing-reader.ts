@@ -279,7 +279,8 @@ export class ListingReader {
       committed = new CommittedRecords(lookahead, place, selection)
     }
     // A pass normally ends at the present log end, or it would run after a busy writer for ever.
-    const isOpenEnded = follow || selection.corrects === true // the log end may be what is damaged
+    // A pass that corrects offsets does not stop there, because the log end itself may be damaged.
+    const isOpenEnded = follow || selection.corrects === true
     const endOffset = isOpenEnded ? selection.endOffset : lowest(logEndOffset, selection.endOffset)
     try {
       if (selection.last !== undefined)

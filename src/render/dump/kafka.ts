@@ -125,7 +125,8 @@ function* recordLines(
       check = checks?.next().value
       if (isControl) control = controlText(record, batch.place)
     } catch (error) {
-      yield out.view() // what precedes the damage
+      // The text that precedes the damage is printed before the error is thrown.
+      yield out.view()
       throw error
     }
     const { key, value } = decoded?.[count] ?? record

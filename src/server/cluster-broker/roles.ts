@@ -166,7 +166,7 @@ export class Roles {
     for (const [key, managed] of [...logs]) {
       if (this.#isStepOver()) yield
       if (assigned.get(key)?.topicId === managed.topicId) continue
-      // Its directory may have failed since the first step.
+      // The partition's directory may have failed since the first step.
       if (offline.has(key) && logs.get(key) !== managed) continue
       this.#attempt(key, managed, () => this.#remove(key, managed, isFirst))
       hasRemoved = true

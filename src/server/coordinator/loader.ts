@@ -19,12 +19,12 @@ const SLICES_PER_REQUEST = 8
 /** One partition of a coordinator's topic, as far as it has been loaded. */
 export interface PartitionLoad<State> {
   readonly reader: CoordinatorLogReader
-  /** What the coordinator keeps for the partition. */
+  /** The state that the coordinator keeps for the partition. */
   readonly state: State
   status: 'loading' | 'loaded' | 'failed'
 }
 
-/** What differs between the coordinators of groups and of transactions. */
+/** The parts of loading that differ between the coordinators of groups and of transactions. */
 export interface LoadPolicy<State> {
   readonly partitionCount: () => number
   /** Whether this broker coordinates the partition. Background loading skips the others. */

@@ -32,7 +32,7 @@ const MAX_RECORD_BYTES = 16 * 1024 * 1024
 /** The size of an offset's tombstone, without the group id and the topic name. */
 const TOMBSTONE_BYTES = 17
 
-/** What a client receives if its records do not fit a batch. */
+/** The error that a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
 /**

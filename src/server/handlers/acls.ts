@@ -117,7 +117,8 @@ function* describeMatching(
   return {
     throttleTimeMs: 0,
     errorCode: ERROR_CODES.NONE,
-    errorMessage: '', // not null, as in Kafka
+    // Kafka sends an empty message here, not null.
+    errorMessage: '',
     resources: [...resources.values()],
   }
 }

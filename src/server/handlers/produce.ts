@@ -189,7 +189,9 @@ function* appendAll(
     const append = replicas.appendFromClient(partition, records, options, connection)
     if (typeof append === 'function') expensive.push([part, append])
     else if (append instanceof Promise) {
-      append.catch(() => undefined) // The failure is thrown below, some turns later.
+      // The failure is thrown below, some turns of the event loop later. It must not count as an
+      // unhandled rejection until then.
+      append.catch(() => undefined)
       writing.push([part, append])
     } else part.result = shorten(append)
     if (part.result === undefined) firstWaiting ??= partition

@@ -233,7 +233,8 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
     return {
       throttleTimeMs: 0,
       errorCode: ERROR_CODES.NONE,
-      errorMessage: '', // not null, as in Kafka
+      // Kafka sends an empty message here, not null.
+      errorMessage: '',
       results: yield* mapInSteps(ordered, ({ user, credentials, isRepeated }) => {
         if (isRepeated) {
           const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
@@ -250,7 +251,8 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
         return {
           user,
           errorCode: ERROR_CODES.NONE,
-          errorMessage: '', // not null, as in Kafka
+          // Kafka sends an empty message here, not null.
+          errorMessage: '',
           credentialInfos: infos.sort((a, b) => a.mechanism - b.mechanism),
         }
       }),

@@ -492,7 +492,8 @@ export class KraftMetadataStore implements FallibleStore {
       try {
         this.#endWrite()
       } catch {
-        log.abandon() // refuses everything from now on; the next opening aborts the transaction
+        // An abandoned log refuses all further writes. The next opening aborts the transaction.
+        log.abandon()
       }
       throw error
     }

@@ -47,7 +47,8 @@ export function* openMetadataLog(
     permit: options.permit,
     // `readMetadataLog` has already checked for lost offsets.
     ignoresLostOffsets: true,
-    cleanShutdown: false, // as Kafka: it is read anyway
+    // The log is always recovered, as in Kafka, because it has to be read anyway.
+    cleanShutdown: false,
     config: {
       'max.message.bytes': String(MAX_METADATA_BATCH_BYTES),
       'retention.ms': '-1',

@@ -53,7 +53,9 @@ export function whenAllHaveOutcomes<T>(
     const chunks: Promise<readonly T[]>[] = []
     for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {
       const chunk = watch(awaited.slice(from, from + MANY_ELEMENTS))
-      chunk.catch(() => undefined) // The failure is thrown below, some turns later.
+      // The failure is thrown below, some turns of the event loop later. It must not count as an
+      // unhandled rejection until then.
+      chunk.catch(() => undefined)
       chunks.push(chunk)
       yield
     }

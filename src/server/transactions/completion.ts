@@ -185,7 +185,7 @@ export class TransactionCompletion {
 
   /**
    * Whether any transaction may still have to write a marker to the topic. It is false while
-   * markers are held.
+   * markers are deferred.
    */
   isWritingTo(topic: string): boolean {
     if (this.#holds.size > 0) return false

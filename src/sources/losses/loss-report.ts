@@ -77,7 +77,10 @@ export interface LostLog {
   readonly isOutOfSync?: boolean
 }
 
-/** An error for each of {@link lostLogs}, or one for all if they are many. A gzipped log has another remedy, and keeps its own. */
+/**
+ * Returns an error for each of {@link lostLogs}, or one error for all if they are many. A gzipped
+ * log has another remedy, and so always gets its own error.
+ */
 export function lostLogErrors(source: Named, isWanted: TopicPartitionFilter): KafkatsError[] {
   const all = lostLogs(source, isWanted)
   const errorOf = ({ path, absence }: LostLog): KafkatsError => absenceError(path, absence)

@@ -75,6 +75,7 @@ function ifThere<T>(look: () => T): T | undefined {
   try {
     return look()
   } catch {
-    return undefined // whoever opens the path says why
+    // The code that later opens the path reports the error.
+    return undefined
   }
 }

@@ -53,7 +53,8 @@ export function isFileOnDisk(path: string): boolean {
   try {
     return statSync(path).isFile()
   } catch {
-    return false // whoever opens the path says why
+    // The code that later opens the path reports the error.
+    return false
   }
 }
 

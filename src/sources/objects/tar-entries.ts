@@ -162,7 +162,8 @@ function parseHeader(block: Buffer, pax: Buffer | undefined): Header | undefined
     if (extended?.path !== undefined) header.path = extended.path
     return header.cksumValid ? header : undefined
   } catch {
-    return undefined // a number or a pax record that cannot be decoded
+    // The header has a number or a pax record that cannot be decoded.
+    return undefined
   }
 }
 

@@ -48,9 +48,8 @@ export class IndexedAborts {
   }
 
   /**
-   * Whether the transaction of a batch was aborted. Returns false for a batch at or above
-   * `endOffset`.
-   * @param batch a transactional batch that is not a marker
+   * Whether the transaction of a batch was aborted. The batch must be transactional, and not a
+   * marker. Returns false for a batch at or above `endOffset`.
    */
   isAborted({ producerId, baseOffset }: TransactionPart): boolean {
     if (baseOffset >= this.endOffset) return false

@@ -192,7 +192,8 @@ export class HeaderCheck {
     const { segment, end } = place
     const { bases, logs } = this.#around
     const log = this.#logIndexOf(segment)
-    if (log < 0) return undefined // retention has just removed it
+    // Retention has just removed the segment.
+    if (log < 0) return undefined
     const next = bases[log + 1]
     const first = before.nextOffset > segment ? before.nextOffset : segment
     const isInSegment = next === undefined || lastOffset < next

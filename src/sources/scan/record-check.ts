@@ -219,7 +219,8 @@ function isWrapper(batch: Batch): boolean {
 }
 
 function verifyV2Records(batch: RecordBatch, report: ReportFinding): number {
-  if (batch.compressionId >= COMPRESSION_TYPES.length) return batch.count // said by its header
+  // The check of the batch's header reports an unknown codec.
+  if (batch.compressionId >= COMPRESSION_TYPES.length) return batch.count
   const { count, lastOffsetDelta, baseTimestamp } = batch
   const isWhole = count === lastOffsetDelta + 1
   const cursor = batch.cursor()

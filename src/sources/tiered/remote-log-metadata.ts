@@ -109,7 +109,8 @@ export class RemoteLogMetadata {
       return segments
     } catch (error) {
       if (!isAbsenceOrDamage(error)) throw error
-      return new Map() // damaged, so the manifests decide
+      // The log is absent or damaged, so the manifests alone decide which segments exist.
+      return new Map()
     } finally {
       log?.close()
     }

@@ -181,7 +181,8 @@ export class LeaderEpochs {
 
   #save(): void {
     this.#writtenAhead = []
-    this.#isWritten = false // it may fail
+    // The flag is cleared first, because the write may fail.
+    this.#isWritten = false
     this.#write(this.#entries)
     this.#isWritten = true
     this.#isFileBehind = false
@@ -198,7 +199,8 @@ export class LeaderEpochs {
   /** Writes the file if it {@link isFileBehind}. */
   catchUp(): void {
     if (!this.#isFileBehind) return
-    this.#entries = [...this.#entries] // in the place of what is being written aside
+    // A new array supersedes a running `saveInBackground`, which compares the arrays by identity.
+    this.#entries = [...this.#entries]
     this.#save()
   }
 

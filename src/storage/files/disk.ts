@@ -201,7 +201,8 @@ class DiskFile implements OpenFile {
     this.#isClosed = true
     if (this.#fd < 0 || this.#pinCount > 0) return
     const fd = this.#fd
-    this.#fd = -1 // even when close fails: the descriptor is gone then, too
+    // The descriptor is forgotten first, because it is released even if `close` fails.
+    this.#fd = -1
     withStorageIoError('close', this.path, () => fs.closeSync(fd))
   }
 
@@ -300,7 +301,8 @@ function makeDirectory(dir: string): void {
     if (code === 'EEXIST' && fs.statSync(dir).isDirectory()) return
     if (code !== 'ENOENT' || dirname(dir) === dir) throw error
     makeDirectory(dirname(dir))
-    fs.mkdirSync(dir, { recursive: true }) // another process may have been faster
+    // `recursive` accepts a directory that another process has created meanwhile.
+    fs.mkdirSync(dir, { recursive: true })
   }
   inheritPermissions(dir, 'directory')
 }

@@ -30,7 +30,8 @@ export function replaceFile(
   paddedSize = bytes.length,
 ): void {
   const temporary = path + TMP_SUFFIX
-  fileSystem.remove(temporary) // a left-over of another program may be longer, or not a file at all
+  // A leftover of another program may be longer than the new content, or not be a file at all.
+  fileSystem.remove(temporary)
   closeAfter(fileSystem.open(temporary, 'create-new'), (file) => {
     file.write(bytes, 0)
     if (paddedSize > bytes.length) file.truncate(paddedSize)
@@ -209,7 +210,8 @@ export function isFolder(fs: FileSystem, path: string): boolean {
     return fs.stat(`${path}/`)?.isDirectory === true
   } catch (error) {
     throwIfMachineFailure(error)
-    if (error instanceof StorageIoError) return false // it leads to itself, or to where nobody may look
+    // The link leads to itself, or to a place that this user may not access.
+    if (error instanceof StorageIoError) return false
     throw error
   }
 }

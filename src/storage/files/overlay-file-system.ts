@@ -217,7 +217,8 @@ export class OverlayFileSystem implements FileSystem {
     let node = this.#node(absolute)
     if (node === undefined) {
       const there = this.stat(absolute)
-      if (there?.isFile === false) this.below.open(absolute, 'read').close() // which refuses it
+      // The path is not a regular file, so the underlying file system throws its own error for it.
+      if (there?.isFile === false) this.below.open(absolute, 'read').close()
       if (mode === 'read' || mode === 'read-write') throw systemError('open', path, 'ENOENT')
       if (!this.#isDirectory(dirname(absolute))) throw systemError('open', path, 'ENOENT')
       node = newNode({ isDirectory: false })

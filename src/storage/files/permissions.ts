@@ -55,11 +55,12 @@ export function inheritPermissions(path: string, kind: 'file' | 'directory'): vo
 }
 
 /**
- * Spares the partitions that are staged in a `kafkats-unfinished` the search of {@link inheritPermissions}, which takes a dozen system
- * calls for each file. It does so only if that directory is this user's own, and is neither in a log directory nor beside
- * segments, because the search can then find only files that were created in the same way. The caller has locked the
- * directory, and links no files into it.
- * @returns the function that ends this
+ * Turns off {@link inheritPermissions}, which takes a dozen system calls for each file, for the
+ * partitions that are staged in a `kafkats-unfinished`. It does so only if that directory is this
+ * user's own, and is neither in a log directory nor beside segments, because a file could then
+ * inherit only from files that were created in the same way. The caller must have locked the
+ * directory, and must link no files into it.
+ * @returns a function that turns inheritance on again
  */
 export function skipInheritance(holder: string): () => void {
   ifAllowed(() => {
@@ -186,7 +187,7 @@ export class SourceReaders {
     })
   }
 
-  /** Closes a file or directory by its path, as {@link limit} does. */
+  /** Applies {@link limit} to the file or directory at a path. */
   limitPath(path: string, keepsGroup = false): void {
     if (this.#groups.size > 0) ifAllowed(() => withFile(path, (fd) => this.limit(fd, keepsGroup)))
   }

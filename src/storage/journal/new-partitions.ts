@@ -83,9 +83,9 @@ export interface NewPartitionsOptions {
    */
   readonly isAdoption?: boolean
   /**
-   * The caller writes the partitions one after the other, so the lock of an open log would not
-   * protect the others. {@link NewPartitions.begin} then locks `kafkats-unfinished` until the end,
-   * as it does for an adoption.
+   * Whether {@link NewPartitions.begin} locks `kafkats-unfinished` until the end, as it does for an
+   * adoption. A caller that writes the partitions one after the other needs that, because the lock
+   * of an open log would not protect the other partitions.
    */
   readonly locksAll?: boolean
   /** A callback for each directory that will be created, which may refuse it by throwing. */
@@ -130,13 +130,19 @@ export class NewPartitions {
   readonly #options: NewPartitionsOptions
   /** Whether one lock covers all staged directories, so that their logs need none. */
   readonly locksAll: boolean
-  /** Until all locks are held, what is staged may be another command's. */
+  /**
+   * Whether all locks have been acquired. Until then, a staged directory may belong to another
+   * command.
+   */
   #isLocked = false
-  /** What {@link close} calls to give up the locks. */
+  /** The functions that {@link close} calls to release the locks. */
   readonly #releases: (() => void)[] = []
   #isFinishing = false
 
-  /** Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, or is named twice. */
+  /**
+   * Checks the directories without changing anything. Throws InvalidArgumentError for a directory
+   * that is not empty, or is named twice.
+   */
   constructor(fs: FileSystem, dirs: readonly string[], options: NewPartitionsOptions = {}) {
     this.#fs = fs
     this.#isAdoption = options.isAdoption === true
@@ -190,7 +196,10 @@ export class NewPartitions {
     created.close()
   }
 
-  /** Throws InvalidArgumentError unless each directory is absent, empty, or of an unfinished copy that can be replaced. */
+  /**
+   * Throws InvalidArgumentError unless each directory is absent, is empty, or belongs to an
+   * unfinished copy that can be replaced.
+   */
   #requireFree(dirs: readonly string[]): void {
     this.#placed.clear()
     this.#journalPaths.clear()
@@ -309,7 +318,10 @@ export class NewPartitions {
     this.#isLocked = true
   }
 
-  /** Removes what other adoptions have staged, because Kafka does not start until the directory is gone. */
+  /**
+   * Removes the partitions that other adoptions have staged, because Kafka does not start until the
+   * directory is gone.
+   */
   #removeStagedIn(unfinishedDir: string): void {
     const fs = this.#fs
     for (const name of fs.list(unfinishedDir))

@@ -172,7 +172,8 @@ export class PartitionLock {
       if (written.needsHolding === true) lock.#hold(owner)
       const names = known === undefined ? lockLeftoversIn(fs, dir) : [...known, basename(staged)]
       const deadLocks = names.filter((name) => DEAD_LOCK_NAME.test(name))
-      fs.syncDirectory(dir) // nothing may be changed before the lock is sure to outlive a power loss
+      // Nothing may be changed before the lock is sure to survive a power loss.
+      fs.syncDirectory(dir)
       for (const name of [...deadLocks, ...names.filter((name) => STAGED_LOCK_NAME.test(name))]) {
         fs.remove(join(dir, name))
       }

@@ -225,7 +225,8 @@ class GatheredAppends {
     const { local } = state
     const segment = local.activeSegment
     const sizeBefore = segment.size
-    this.#hasFailed = true // It stays set if anything below throws.
+    // The flag stays set if anything below throws.
+    this.#hasFailed = true
     try {
       if (waiting.length === 1)
         segment.append(last.plan.lastOffset, last.plan.bytes, last.plan.batches)

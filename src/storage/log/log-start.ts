@@ -138,7 +138,9 @@ export function* prepareDeletion(
 
 /** Moves the log start offset to the base offset of the first segment that survives a deletion. */
 function startAt(state: LogState, { baseOffset }: LogSegment): void {
-  state.flusher?.settle(baseOffset) // its name and snapshot are all that stays of the others
+  // The name and snapshot of this segment must be durable first, because they are all that remains
+  // of the deleted segments.
+  state.flusher?.settle(baseOffset)
   incrementLogStartOffset(state, baseOffset)
 }
 

@@ -476,7 +476,8 @@ export class LogState {
     if (flush) this.checkWritable()
     if (this.#status === 'failed' || context.readOnly) this.abandon()
     if (this.#status === 'closed') return
-    this.#status = 'failed' // until everything below has been done
+    // The log counts as failed until all the steps below have succeeded.
+    this.#status = 'failed'
     const syncs = sync && !this.#isUnchangedSinceClose
     if (syncs) this.flusher?.settle()
     this.flusher?.settleTopicId()

@@ -34,7 +34,8 @@ export function roll(state: LogState, expectedNextOffset: bigint): void {
   const { local, flusher } = state
   const base = local.rollBase(expectedNextOffset)
   state.writing(() => {
-    flusher?.settle() // the name of a segment is durable before there is one after it
+    // The name of a segment must be durable before the next segment is created.
+    flusher?.settle()
     flusher?.checkpoint?.lower()
     local.roll(base, flusher !== undefined)
     state.producerState.updateMapEndOffset(base)

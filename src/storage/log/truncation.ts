@@ -273,7 +273,9 @@ function applyTruncation(
     if (producers !== undefined) state.producerState.adopt(producers)
     state.rebuildProducerState(offset, hadNoProducers)
     if (state.alwaysRebuilds) closeEndedTransactions(state)
-    context.fs.syncDirectory(context.dir) // a removed snapshot that came back would name other batches
+    // The removal of snapshots must be durable. A snapshot that came back after a power loss would
+    // describe other batches.
+    context.fs.syncDirectory(context.dir)
     state.keepHighWatermarkAtEnd()
   })
 }

@@ -426,7 +426,8 @@ export class LogLoader {
           this.#syncedPartOf(segment),
         )
       } catch (error) {
-        if (!(error instanceof InvalidOffsetError)) throw error // a full disk is not a reason to empty a segment
+        // Other errors, such as a full disk, are no reason to empty a segment.
+        if (!(error instanceof InvalidOffsetError)) throw error
         segment.unshare()
         this.#reportLoss(segment.logPath, `emptied: ${error.message}`, segment.size)
         deleteFollowing()

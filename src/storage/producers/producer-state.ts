@@ -526,7 +526,8 @@ export class ProducerState {
           this.#options.readOnly === true && error instanceof StorageIoError && !isFailedRead(error)
         if (!isDamage && !isSkipped) throw error
         this.#clear()
-        this.#removeSnapshot(offset) // an older one, or the log itself, holds the same
+        // The same state can be rebuilt from an older snapshot, or from the log itself.
+        this.#removeSnapshot(offset)
       }
     }
   }

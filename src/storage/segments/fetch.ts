@@ -239,7 +239,8 @@ export function collectAbortedTxns<Txn>(
   let segment: LogSegment | undefined = from
   while (segment !== undefined) {
     const result = segment.txnIndex.collectAbortedTxns(startOffset, upperBound, read)
-    // They are pushed one by one, because there may be more than a call can take as arguments.
+    // The transactions are pushed one by one, because there may be more than a call can take as
+    // arguments.
     for (const txn of result.abortedTxns) found.push(txn)
     if (result.isComplete) break
     segment = segments.higher(segment.baseOffset)

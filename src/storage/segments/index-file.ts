@@ -322,13 +322,16 @@ export abstract class IndexFile {
     // The buffer is long-lived, so it must not be a slice of Node's shared pool.
     const old = this.#window?.bytes
     const bytes = old !== undefined && old.length >= length ? old : unpooledBuffer(length)
-    this.#window = undefined // it holds nothing should reading fail half-way
+    // The old window is dropped first, because a read that fails half-way leaves its buffer
+    // invalid.
+    this.#window = undefined
     this.#read(bytes, start, length)
     return (this.#window = { bytes, start, length })
   }
 
   #probe(n: number, span: number): Buffer {
-    const bytes = zeroedBuffer(this.#entryBytes) // small, and must not hold on to a shared pool
+    // The buffer is small, and must not keep Node's shared pool alive.
+    const bytes = zeroedBuffer(this.#entryBytes)
     this.#read(bytes, n * this.#entryBytes, this.#entryBytes)
     if (span * MAX_PROBES >= this.#entries) {
       // Once the index has grown, searches visit other slots than before, so a full cache is
@@ -531,7 +534,8 @@ export abstract class IndexFile {
   /** Truncates the unused slots off the file. This is done on roll, on close and after recovery. */
   trimToValidSize(): void {
     this.resize(this.sizeInBytes)
-    this.#tail = undefined // entries no longer come in often; the window serves readers
+    // The tail buffer is dropped, because appends are rare from here on. Readers use the window.
+    this.#tail = undefined
   }
 
   /** Removes all entries but the first `kept`, and restores the file's full size. */

@@ -26,7 +26,8 @@ import type { LogSegments } from './segments.ts'
  */
 export function deleteSegments(segments: LogSegments, toDelete: readonly LogSegment[]): void {
   segments.removeAll(toDelete)
-  for (const segment of toDelete) segment.closeHandles() // all at once: nothing closes them if a rename fails
+  // All handles are closed first, because nothing would close them after a failed rename.
+  for (const segment of toDelete) segment.closeHandles()
   for (const segment of toDelete) segment.changeSuffix(DELETED_SUFFIX)
   for (const segment of toDelete) segment.deleteFiles()
 }

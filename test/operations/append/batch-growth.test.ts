@@ -71,7 +71,7 @@ describe('the batches of a large file', () => {
   })
 })
 
-describe('FolderGrowth', () => {
+describe('BatchGrowth', () => {
   afterEach(() => void vi.restoreAllMocks())
 
   test.each([

@@ -50,7 +50,10 @@ export class CommitCache {
   #keys = new ByteStrings()
   #commits: (CachedCommit | undefined)[] = []
 
-  /** The record at a cursor, if it repeats a known commit. Its value changes when that key is found again. */
+  /**
+   * Returns the cached commit that the record at a cursor repeats, or undefined if there is none.
+   * The value of the result changes when the same key is found again.
+   */
   find(
     source: Buffer,
     { keyStart, keyLength, valueStart, valueLength }: RecordCursor,

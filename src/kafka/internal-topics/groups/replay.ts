@@ -107,7 +107,10 @@ export class GroupReplay {
    */
   unreadable = 0
 
-  /** The offsets after all batches so far. Ask again after {@link add}. */
+  /**
+   * The offsets after all batches so far. Read this getter again after each {@link add}, because it
+   * applies the deferred commits.
+   */
   get offsets(): OffsetStore {
     this.#applyDeferred()
     return this.#offsets

@@ -26,7 +26,7 @@ export interface JsonNode {
   /** The URL against which its `$ref` is resolved. */
   readonly base: string
   /**
-   * Its subschemas by keyword, and then by name or index. A keyword's single subschema has the
+   * The subschemas by keyword, and then by name or index. A keyword's single subschema has the
    * empty name.
    */
   readonly inner: Map<string, ReadonlyMap<string, JsonNode>>

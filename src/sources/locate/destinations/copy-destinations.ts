@@ -10,9 +10,10 @@ import { refuseNewForeignDir } from './foreign-dir.ts'
 import { inputError, type Inputs } from './inputs.ts'
 
 /**
- * The partition directories of a copy. Throws InvalidArgumentError for one that is in a log directory or would replace an
- * input, and what {@link NewPartitions} throws.
- * @param options.flag the flag that named them, for the hint
+ * Checks the partition directories that a copy will create, and returns the object that creates
+ * them. Throws InvalidArgumentError for a directory that is in a log directory or would replace an
+ * input, and the errors of {@link NewPartitions}.
+ * @param options.flag the flag that named the directories, for the hint
  */
 export function newCopyDestinations(
   fs: FileSystem,
@@ -33,7 +34,10 @@ export function newCopyDestinations(
   })
 }
 
-/** Asks once whether a path exists, because thousands of partitions have the same directories above them. */
+/**
+ * A file system that caches whether a path exists, because thousands of partitions have the same
+ * directories above them.
+ */
 class RememberedPaths extends ForwardingFileSystem {
   readonly #exists = new Map<string, boolean>()
 
