@@ -23,7 +23,6 @@ import {
   oneOrList,
   type OneOrList,
 } from '../operations/repair/each-partition.ts'
-import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../read/where/condition-terms.ts'
 import type { WhereCondition } from '../read/where/condition-syntax.ts'
@@ -31,6 +30,7 @@ import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import { earlierPartitions, retiredDirsWithoutTarget } from '../operations/erase/retired-dirs.ts'
 import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { survey } from '../sources/locate/survey.ts'
+import type { OffsetRange } from '../operations/offset-range.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override summary = 'Remove particular records, and keep all other offsets.'

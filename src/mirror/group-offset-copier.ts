@@ -4,9 +4,9 @@ import {
   type GroupCommits,
   readGroupCommits,
 } from '../kafka/client/group-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../kafka/client/partition-id.ts'
 import type { KafkatsError } from '../base/errors.ts'
-import type { Log } from '../storage/index.ts'
+import type { Log, TopicPartition } from '../storage/index.ts'
 import type { DelayedDeletions } from './delayed-deletions.ts'
 import { MirroredOffsets, offsetKeyText } from './mirrored-offsets.ts'
 import type { MirrorCopy } from './mirror-copy.ts'
@@ -79,7 +79,7 @@ export class GroupOffsetCopier {
    * Removes the offsets of partitions whose copy has been moved away, so that they are never
    * applied to the records of a later copy.
    */
-  forget(isGone: (place: PartitionId) => boolean): void {
+  forget(isGone: (place: TopicPartition) => boolean): void {
     this.#read &&= { ...this.#read, commits: this.#read.commits.filter((each) => !isGone(each)) }
     this.stored.removeDurably(isGone)
   }

@@ -2,11 +2,10 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseConfig, parseOffset, parseSize, parseTime } from './parse.ts'
+import type { Encoding } from '../../read/print/record-json.ts'
 
 /** The encodings in which the bytes of keys and values can be written as text. */
 export const ENCODINGS = ['utf8', 'base64', 'hex'] as const
-
-export type Encoding = (typeof ENCODINGS)[number]
 
 /** Defines a flag that takes a size such as `64KiB`, and gives it in bytes. */
 export const sizeFlag = Flags.custom<number>({

@@ -9,8 +9,8 @@ import {
 } from '../../read/filter/record-filter.ts'
 import { parsePattern } from '../../read/filter/pattern.ts'
 import { parseOffset } from './parse.ts'
-import type { Encoding } from './common.ts'
 import { type DecoderFlags, decodingOptionsOf } from './value-decoder.ts'
+import type { Encoding } from '../../read/print/record-json.ts'
 
 /**
  * The positional argument of `read` and `export`, which names the logs to read. The commands set

@@ -26,6 +26,7 @@ import { decodedSource, type DecoderFactory } from './decoded-source.ts'
 import type { PartitionDecoders } from './record-decoder.ts'
 import { findDebeziumTableWrapper } from './connect/debezium-table.ts'
 import { truncationCheck } from './connect/debezium-truncations.ts'
+import type { Part } from './part.ts'
 
 /**
  * The options that choose how keys and values are decoded. Their names are those of the flags of
@@ -90,8 +91,6 @@ export function withPartDecoders<O extends DecodingOptions>(options: O): O {
     ? { ...options, decoder: undefined, keyDecoder, valueDecoder }
     : withImpliedDecoders(options)
 }
-
-type Part = 'key' | 'value'
 
 /**
  * A `Decoding` that can also find the column types for an export

@@ -2,12 +2,12 @@
 import { Reader } from '../../base/bytes/reader.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './types/column-type.ts'
+import type { Part } from './part.ts'
 
 export const MIRROR_MAKER_DECODERS = ['checkpoints', 'offset-syncs', 'heartbeats'] as const
 
 export type MirrorMakerDecoder = (typeof MIRROR_MAKER_DECODERS)[number]
 
-type Part = 'key' | 'value'
 type Field = readonly [read: (reader: Reader) => unknown, column: ColumnType]
 type Layout = Readonly<Record<Part, Record<string, Field>> & { hasVersion: boolean }>
 

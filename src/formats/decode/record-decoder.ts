@@ -19,6 +19,7 @@ import { decodedBytesOf } from './json-text.ts'
 import type { FindPlanRule } from './loop/plan.ts'
 import { NoSchemasError, SchemaRegistryError } from './schemas/errors.ts'
 import { namesSchema, schemaIdJson } from './schemas/ids.ts'
+import type { Part } from './part.ts'
 
 /** The second argument of a decoder, which describes where the bytes come from. */
 export interface DecoderContext {
@@ -53,7 +54,6 @@ export interface PartitionDecoders {
   readonly namesJson?: Readonly<Record<Part, string | undefined>> | undefined
 }
 
-type Part = DecoderContext['part']
 /** The promise of work that has to wait, or undefined if the work is done already. */
 export type PendingWork = Promise<void> | undefined
 

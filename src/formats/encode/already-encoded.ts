@@ -7,14 +7,13 @@ import type { GivenValue } from './given-value.ts'
 import { type JsonNodes, ROOT } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
 import type { Serializer } from './serializer.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * Detects input that is already in Confluent's wire format, so that an append with a schema does
  * not encode it twice. Without a decoder `read` prints the stored bytes, and some schemas would
  * accept those as an ordinary value.
  */
-
-type Part = 'key' | 'value'
 
 const BASE64 = Buffer.from('"base64"')
 

@@ -24,6 +24,7 @@ import { readSchemaFile } from './schema-file.ts'
 import type { Serializer } from './serializer.ts'
 import type { SchemaWithId, Subjects } from './subjects.ts'
 import { subjectsInTopic } from './topic-subjects.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * The flags that name the schema of the keys or of the values. For Protobuf, either may end in
@@ -70,8 +71,6 @@ export interface ChosenSchema {
    */
   readonly register?: () => Promise<ChosenSchema>
 }
-
-type Part = 'key' | 'value'
 
 const SUBJECT = /^(.*?)(?:@(?:(\d+)|latest))?(?:#([\w.]+))?$/s
 const PATH = /^(.*?)(?:#([\w.]+))?$/s

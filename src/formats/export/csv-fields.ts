@@ -27,13 +27,8 @@ import {
   jsonTimesWriter,
   type TimesWriter,
 } from './csv-times.ts'
-import {
-  type DecodedTypes,
-  guessTest,
-  isUndecoded,
-  typeMismatchError,
-  type Part,
-} from './decoded-types.ts'
+import { type DecodedTypes, guessTest, isUndecoded, typeMismatchError } from './decoded-types.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * Matches the field names that are written as `["name"]` in a column's name. After a dot they could

@@ -6,7 +6,7 @@ import { CsvCells, type Delimiter } from './csv-cells.ts'
 import { DecodedCsvColumns } from './csv-fields.ts'
 import { CsvTimeFormat } from './csv-times.ts'
 import { CommonColumns, type CsvExportOptions, headerLine } from './csv.ts'
-import { type DecodedTypes, isUndecoded, type Part } from './decoded-types.ts'
+import { type DecodedTypes, isUndecoded } from './decoded-types.ts'
 import {
   exportColumnsOf,
   type ExportWriter,
@@ -15,6 +15,7 @@ import {
   UNDECODED_COLUMNS,
   withTextPieces,
 } from './export-writer.ts'
+import type { Part } from '../decode/part.ts'
 
 /** The settings of {@link csvTableWriter} as plain data, which can be sent to a worker thread. */
 export interface CsvTableJob extends CsvExportOptions {

@@ -19,8 +19,7 @@ import { typeWithValue } from '../decode/types/inferred-type.ts'
 import type { RecordView } from '../../read/selection/record-view.ts'
 import { INFINITE_NANOS, parseNanos, UNIT_NANOS } from '../../read/where/time-type.ts'
 import { mayOverflow, typeWithoutOverflow } from './time-conversion.ts'
-
-export type Part = 'key' | 'value'
+import type { Part } from '../decode/part.ts'
 
 /** The column types of an export's decoded keys and values. */
 export interface DecodedTypes {

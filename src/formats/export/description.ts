@@ -1,6 +1,7 @@
 import type { KeyValue } from 'hyparquet'
 import { basename } from 'node:path'
 import type { TypedColumn } from './typed-column.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * The description of the keys and values of a Parquet export, which lets an import read them back
@@ -28,7 +29,6 @@ export interface PartDescription {
   readonly absentFields?: readonly Path[] | undefined
 }
 
-type Part = 'key' | 'value'
 type Path = readonly string[]
 
 const METADATA_KEY = 'kafkats'

@@ -14,10 +14,11 @@ import {
   recordType,
   unifiedType,
 } from '../decode/types/column-type.ts'
-import type { DecodedTypes, Part } from './decoded-types.ts'
+import type { DecodedTypes } from './decoded-types.ts'
 import type { ParquetDescription } from './description.ts'
 import { leafType } from './leaf-types.ts'
 import { UNDECODED_COLUMNS } from './export-writer.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * The column kinds of Parquet's physical types. An INT64 counts as `integer`, so that a later

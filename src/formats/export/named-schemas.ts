@@ -1,5 +1,5 @@
 import type { RecordView } from '../../read/selection/record-view.ts'
-import type { Part } from './decoded-types.ts'
+import type { Part } from '../decode/part.ts'
 
 const MEMBERS = { key: /,"key(?:SchemaId|Decoder)":/, value: /,"value(?:SchemaId|Decoder)":/ }
 

@@ -22,6 +22,7 @@ import {
   UNDECODED_COLUMNS,
 } from './export-writer.ts'
 import { type FieldNulls, TypedColumn } from './typed-column.ts'
+import type { Part } from '../decode/part.ts'
 
 /**
  * The forms that keys or values can have in a Parquet file. `json` is their decoded JSON as text,
@@ -90,8 +91,6 @@ const bytes = { type: 'BYTE_ARRAY' } as const
 const int32 = { type: 'INT32' } as const
 const int64 = { type: 'INT64' } as const
 const boolean = { type: 'BOOLEAN' } as const
-
-type Part = 'key' | 'value'
 
 /**
  * A top-level column of the table: its schema elements, its leaf columns, and the function that

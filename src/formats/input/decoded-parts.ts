@@ -5,8 +5,7 @@
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { PartDescription } from '../export/description.ts'
-
-type Part = 'key' | 'value'
+import type { Part } from '../decode/part.ts'
 
 /**
  * The name of the decoder for each part of an export, key or value, whose text differs from the

@@ -3,8 +3,9 @@ import { byPartitionName } from './by-partition-name.ts'
 import { topicFailure } from './catalog.ts'
 import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import { METADATA } from './exchanges.ts'
-import { nameOfPartition, type PartitionId } from './partition-id.ts'
+import { nameOfPartition } from './partition-id.ts'
 import { refusal } from './refusal.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 /**
  * Sends one request to a leader about its partitions, and returns a function that gives the result
@@ -12,8 +13,8 @@ import { refusal } from './refusal.ts'
  */
 export type LeaderQuestion<T> = (
   leader: number,
-  places: readonly PartitionId[],
-) => Promise<(place: PartitionId) => T | KafkatsError>
+  places: readonly TopicPartition[],
+) => Promise<(place: TopicPartition) => T | KafkatsError>
 
 /**
  * Looks up the leaders of the partitions, and calls `ask` once for each leader with all its
@@ -24,7 +25,7 @@ export type LeaderQuestion<T> = (
  */
 export async function askLeaders<T>(
   cluster: Cluster,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   ask: LeaderQuestion<T>,
 ): Promise<ReadonlyMap<string, T | KafkatsError>> {
   const results = new Map<string, T | KafkatsError>()
@@ -34,8 +35,8 @@ export async function askLeaders<T>(
     const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
     const known = byPartitionName(topics)
     const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
-    const failed = new Map<PartitionId, KafkatsError>()
-    const fromLeader = async ([leader, own]: [number, PartitionId[]]): Promise<void> => {
+    const failed = new Map<TopicPartition, KafkatsError>()
+    const fromLeader = async ([leader, own]: [number, TopicPartition[]]): Promise<void> => {
       const resultOf = leader < 0 ? undefined : await ask(leader, own).catch(failureOfAll)
       for (const place of own) {
         const result = resultOf?.(place) ?? undescribed.get(place.topic)
@@ -61,6 +62,6 @@ function failureOfAll(error: unknown): () => KafkatsError {
   throw error
 }
 
-function withoutLeader(place: PartitionId): KafkatsError {
+function withoutLeader(place: TopicPartition): KafkatsError {
   return refusal('LEADER_NOT_AVAILABLE', `${nameOfPartition(place)} has no leader`)
 }

@@ -7,13 +7,14 @@ import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
 import type { BrokerRefusedError } from '../../base/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { FIND_COORDINATOR, OFFSET_COMMIT } from './exchanges.ts'
-import { nameOfPartition, type PartitionId } from './partition-id.ts'
+import { nameOfPartition } from './partition-id.ts'
 import { refusal } from './refusal.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 /** The key type of a group in a FindCoordinator request. */
 const GROUP_KEY = 0
 
-export interface AdminOffsetCommit extends PartitionId {
+export interface AdminOffsetCommit extends TopicPartition {
   readonly offset: bigint
   readonly metadata?: string
 }

@@ -1,12 +1,12 @@
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../../base/error-codes.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
-import { MAX_TIMESTAMP } from '../../storage/index.ts'
+import { MAX_TIMESTAMP, type TopicPartition } from '../../storage/index.ts'
 import { askLeaders } from './ask-leaders.ts'
 import { byPartitionName } from './by-partition-name.ts'
 import type { Cluster } from './cluster.ts'
 import { LIST_OFFSETS } from './exchanges.ts'
-import { nameOfPartition, type PartitionId } from './partition-id.ts'
+import { nameOfPartition } from './partition-id.ts'
 import { refusal, unlessRefused } from './refusal.ts'
 
 /**
@@ -64,7 +64,7 @@ const DEBUGGING = -2
  */
 export function listOffsets(
   cluster: Cluster,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   targets: readonly OffsetTarget[],
 ): Promise<ReadonlyMap<string, ListedOffsets | KafkatsError>> {
   return askLeaders(cluster, places, (leader, own) => listAt(cluster, leader, own, targets))
@@ -73,9 +73,9 @@ export function listOffsets(
 async function listAt(
   cluster: Cluster,
   leader: number,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   targets: readonly OffsetTarget[],
-): Promise<(place: PartitionId) => ListedOffsets | KafkatsError> {
+): Promise<(place: TopicPartition) => ListedOffsets | KafkatsError> {
   const responses = new Map<OffsetTarget, Map<string, ListOffsetsPartitionResponse>>()
   for (const target of targets) {
     const { timestamp, isCommitted = false, isUnreplicated = false, isOptional = false } = target

@@ -1,9 +1,5 @@
-/** The topic and number that identify a partition of a cluster, like Kafka's TopicPartition. */
-export interface PartitionId {
-  readonly topic: string
-  readonly partition: number
-}
+import type { TopicPartition } from '../../storage/index.ts'
 
-export function nameOfPartition({ topic, partition }: PartitionId): string {
+export function nameOfPartition({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`
 }

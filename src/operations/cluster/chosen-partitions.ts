@@ -1,9 +1,9 @@
 import { readAllMetadata } from '../../kafka/client/catalog.ts'
 import { type Cluster, isRetriable } from '../../kafka/client/cluster.ts'
-import type { PartitionId } from '../../kafka/client/partition-id.ts'
 import { isClusterError, refusal, TopicGoneError } from '../../kafka/client/refusal.ts'
 import { partitionsOfTopic, ClusterPartition } from '../../kafka/client/cluster-partition.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 export interface TopicsChoice {
   readonly topics: TopicSelection
@@ -65,7 +65,7 @@ export class ChosenPartitions {
    * Lists all partitions that the user may see. The list is empty unless the choice has a regular
    * expression.
    */
-  async #listed(): Promise<readonly PartitionId[]> {
+  async #listed(): Promise<readonly TopicPartition[]> {
     if (!this.#choice.topics.hasExpressions) return []
     const { topics } = await readAllMetadata(this.#cluster)
     return topics.flatMap(({ name: topic, partitions }) =>
@@ -73,11 +73,11 @@ export class ChosenPartitions {
     )
   }
 
-  #topicsOf(listed: readonly PartitionId[]): readonly string[] {
+  #topicsOf(listed: readonly TopicPartition[]): readonly string[] {
     return this.#choice.topics.chosenOf(listed.filter(this.#hasNumber).map(({ topic }) => topic))
   }
 
-  readonly #hasNumber = ({ partition }: PartitionId): boolean =>
+  readonly #hasNumber = ({ partition }: TopicPartition): boolean =>
     partition === (this.#choice.partition ?? partition)
 }
 

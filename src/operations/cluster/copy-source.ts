@@ -4,7 +4,6 @@ import { lowest } from '../../base/collections/highest.ts'
 import { InvalidConfigError, KafkatsError } from '../../base/errors.ts'
 import { Cluster, type ClusterClientOptions, withCluster } from '../../kafka/client/cluster.ts'
 import { listOffsets } from '../../kafka/client/list-offsets.ts'
-import type { PartitionId } from '../../kafka/client/partition-id.ts'
 import { unlessRefused } from '../../kafka/client/refusal.ts'
 import { describeTopicConfigs, type DescribedTopicConfigs } from '../../kafka/client/topic-admin.ts'
 import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
@@ -19,6 +18,7 @@ import { compareTopics, type TopicComparison } from './compare-topics.ts'
 import { lagsOf, type SourceCompaction } from './source-compaction.ts'
 import { TopicOffsets } from './topic-offsets.ts'
 import { sourcesOfTopic } from './topic-sources.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 export interface ClusterCopySource extends CopySource, TopicComparison {
   readonly close: () => Promise<void>
@@ -97,7 +97,10 @@ export async function openCopySource(
  * older has arrived late, as a dead letter does, and the source keeps it for as long as the records
  * before it.
  */
-async function firstTimestampOf(cluster: Cluster, places: readonly PartitionId[]): Promise<bigint> {
+async function firstTimestampOf(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+): Promise<bigint> {
   const first = { timestamp: 0n }
   const listed = await listOffsets(cluster, places, [first])
   return listed

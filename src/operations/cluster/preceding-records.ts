@@ -1,9 +1,10 @@
 import { lowest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../kafka/client/cluster.ts'
 import { listOffsets, LOG_START, NEWEST } from '../../kafka/client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../../kafka/client/partition-id.ts'
 import { PrecedingRecords } from '../append/preceding-records.ts'
 import type { RetentionLimits } from '../append/retention-limits.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 /**
  * Asks the leaders which partitions already have a recent record. Retention deletes a log from its
@@ -15,7 +16,7 @@ import type { RetentionLimits } from '../append/retention-limits.ts'
  */
 export async function listPrecedingRecords(
   cluster: Cluster,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   limits: RetentionLimits,
   defaultLimits: RetentionLimits | undefined,
 ): Promise<PrecedingRecords> {

@@ -2,6 +2,7 @@
 import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type ReplicaPosition, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
+import type { OffsetRange } from '../offset-range.ts'
 
 /**
  * The first batch in which two replicas differ. `file` and `position` are those in A, or in B if
@@ -14,12 +15,6 @@ export interface FirstDifference extends ReplicaPosition {
   readonly a: ReplicaPosition | null
   /** The batch's place in B, or null if B has nothing at that offset. */
   readonly b: ReplicaPosition | null
-}
-
-export interface OffsetRange {
-  readonly firstOffset: bigint
-  /** The last offset, inclusive. */
-  readonly lastOffset: bigint
 }
 
 /** The batches of one replica that the other lacks, or has with different bytes. */

@@ -6,14 +6,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { LogRecord } from '../../records/record.ts'
 import type { RankedReplica } from '../../sources/locate/cluster/replicas.ts'
-import {
-  recordCountOf,
-  type OffsetRange,
-  OffsetRuns,
-  smallestOf,
-  walkReplicas,
-} from './replica-diff.ts'
+import { recordCountOf, OffsetRuns, smallestOf, walkReplicas } from './replica-diff.ts'
 import { type DamagedOffsets, ReplicaLog } from './replica-log.ts'
+import type { OffsetRange } from '../offset-range.ts'
 
 /**
  * The records that a replica lacks and that other replicas hold intact. Each counts once, and

@@ -46,13 +46,14 @@ import {
   revivedKeys,
 } from './search.ts'
 import { retiredDirsOf } from './retired-dirs.ts'
-import { type OffsetRange, OffsetSet } from '../repair/offset-set.ts'
+import { OffsetSet } from '../repair/offset-set.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/partition/topic-settings.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Batch } from '../../records/batch.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { refuse } from '../../sources/omission.ts'
+import type { OffsetRange } from '../offset-range.ts'
 
 export interface EraseResult extends RepairResult {
   readonly recordsErased: number

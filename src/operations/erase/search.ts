@@ -11,7 +11,8 @@ import type { SelectedBatch } from '../../read/partition/listing-pass.ts'
 import { ListingReader } from '../../read/partition/listing-reader.ts'
 import type { PartitionSource, SourceSelection } from '../../read/partition-source.ts'
 import type { TimeRange } from '../../read/selection/time-range.ts'
-import { type OffsetRange, OffsetSet } from '../repair/offset-set.ts'
+import { OffsetSet } from '../repair/offset-set.ts'
+import type { OffsetRange } from '../offset-range.ts'
 
 /**
  * The records to erase. A record is selected if it meets all of the given criteria, and an empty

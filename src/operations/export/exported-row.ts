@@ -8,7 +8,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Encoding, Encodings } from '../../read/print/record-json.ts'
 import { decodeBytes } from '../../formats/encoding.ts'
 import type { Delimiter } from '../../formats/export/csv-cells.ts'
-import type { Part } from '../../formats/export/decoded-types.ts'
+import type { Part } from '../../formats/decode/part.ts'
 
 /**
  * The fingerprint of an exported record. A row of `MAX_COMPARED_BYTES` or more has only its offset

@@ -25,7 +25,6 @@ import { SeenSchemas } from '../../formats/decode/types/seen-schemas.ts'
 import {
   type DecodedTypes,
   NO_TYPES,
-  type Part,
   typesWithPart,
   typesWithDeclared,
   typesWithStoredKey,
@@ -43,6 +42,7 @@ import { partitionNameOf } from '../../formats/export/partition-name.ts'
 import { TrailingFaults } from './trailing-faults.ts'
 import { convertsTimeUnit } from '../../formats/export/time-conversion.ts'
 import type { Omission, Reporting } from '../../sources/omission.ts'
+import type { Part } from '../../formats/decode/part.ts'
 
 /**
  * The maximum number of records in the sample. `SAMPLE_BYTES` ends it earlier if they are large.

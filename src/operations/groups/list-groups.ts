@@ -38,6 +38,7 @@ import {
 import { reportAbsences, reportMissing } from '../../sources/losses/loss-report.ts'
 import { omissionOf } from '../../sources/omission.ts'
 import { surveyedNodeOf } from '../../sources/locate/survey.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
@@ -201,7 +202,7 @@ export function groupsReading(
   })
 }
 
-function isAmong(choices: readonly TopicChoice[], place: Place): boolean {
+function isAmong(choices: readonly TopicChoice[], place: TopicPartition): boolean {
   return (
     choices.every(({ topic }) => topic === undefined) ||
     choices.some((each) => isChosen(each, place))
@@ -259,7 +260,7 @@ export function* readNodeGroups(
 }
 
 /** Returns whether a partition belongs to one of the two topics that store groups. */
-export function storesGroups({ topic }: Place): boolean {
+export function storesGroups({ topic }: TopicPartition): boolean {
   return topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC
 }
 
@@ -309,11 +310,6 @@ export function* replayGroupTopics(
   return { replay, shareState, doubts }
 }
 
-interface Place {
-  readonly topic: string
-  readonly partition: number
-}
-
 /**
  * Looks up the start and end offsets of the logs that groups read, and opens each log only once.
  */
@@ -349,11 +345,11 @@ class LogEnds {
     this.#offsetsAt = offsetsAt
   }
 
-  has({ topic, partition }: Place): boolean {
+  has({ topic, partition }: TopicPartition): boolean {
     return this.#partitions.has(`${topic}-${partition}`)
   }
 
-  of({ topic, partition }: Place): PartitionOffsets | undefined {
+  of({ topic, partition }: TopicPartition): PartitionOffsets | undefined {
     const path = this.#partitions.get(`${topic}-${partition}`)
     return path && this.#endOf(path).offsets
   }
@@ -366,7 +362,11 @@ class LogEnds {
    * Returns the reason why the offsets from `from` up to `to` hold no committed record, or null if
    * they may hold one.
    */
-  withoutRecords({ topic, partition }: Place, from: bigint, to: bigint): WithoutRecords | null {
+  withoutRecords(
+    { topic, partition }: TopicPartition,
+    from: bigint,
+    to: bigint,
+  ): WithoutRecords | null {
     const path = this.#partitions.get(`${topic}-${partition}`)
     if (path === undefined || from >= to) return null
     const plain = this.#endOf(path).lastPlainOffset
@@ -427,7 +427,7 @@ function shareOffset(
 }
 
 function groupOffset(
-  place: Place,
+  place: TopicPartition,
   committed: CommittedOffset,
   group: ReplayedGroup,
   context: {
@@ -462,7 +462,7 @@ function groupOffset(
 }
 
 /** Returns the row for a partition that a member reads, and for which the group has no commit. */
-function uncommitted(place: Place, ends: LogEnds): GroupOffset {
+function uncommitted(place: TopicPartition, ends: LogEnds): GroupOffset {
   const end = ends.of(place)
   return {
     ...place,
@@ -481,7 +481,7 @@ function uncommitted(place: Place, ends: LogEnds): GroupOffset {
 function* assignedTo(
   members: readonly Pick<ReplayedGroup['members'][number], 'assigned'>[],
   image: MetadataImage | undefined,
-): Generator<Place, void> {
+): Generator<TopicPartition, void> {
   for (const { topic, topicId, partitions } of members.flatMap(({ assigned }) => assigned)) {
     const name = topic ?? image?.topicsById.get(topicId ?? '')?.name ?? topicId ?? ''
     // A streams task has the partition numbers of its largest topic, so those that a smaller topic

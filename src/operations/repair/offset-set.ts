@@ -1,10 +1,5 @@
 import { countWhile } from '../../base/collections/binary-search.ts'
-
-/** A range of offsets. Both ends are included. */
-export interface OffsetRange {
-  readonly firstOffset: bigint
-  readonly lastOffset: bigint
-}
+import type { OffsetRange } from '../offset-range.ts'
 
 /**
  * A set of offsets, stored as sorted runs of consecutive offsets. Each run takes 16 bytes outside

@@ -13,7 +13,7 @@ import {
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
-import type { OffsetRange } from './offset-set.ts'
+import type { OffsetRange } from '../offset-range.ts'
 
 /** A file that a command changed, or would change. */
 export interface ChangedFile {

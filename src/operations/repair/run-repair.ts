@@ -513,7 +513,8 @@ export function runPartitionChange(
   else options.lockedLogDir.change({ dir, deferral }, options, work)
 }
 
-interface LogSummary {
+/** The offsets of a partition's log, and its number of segments. */
+export interface LogSummary {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
   readonly segments: number

@@ -5,7 +5,7 @@
  */
 import type { Cluster } from '../../kafka/client/cluster.ts'
 import { offlineCoordinators } from '../../kafka/client/group-listing.ts'
-import { nameOfPartition, type PartitionId } from '../../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../../kafka/client/partition-id.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { GroupReplay } from '../../kafka/internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
@@ -18,8 +18,9 @@ import { readTopics } from '../cluster/summary/partitions.ts'
 import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
 import type { OnPlanNote } from './plan-notes.ts'
+import type { TopicPartition } from '../../storage/index.ts'
 
-export type SourceOffset = PartitionId &
+export type SourceOffset = TopicPartition &
   Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
 export interface TranslatedOffset extends Omit<RestoredOffset, 'offsetBefore' | 'outcome'> {
   /**

@@ -55,9 +55,10 @@ import {
   type OffsetQuery,
   type TransactionalCommitRequest,
 } from './offset-manager.ts'
-import { GroupTable, type Group } from './table.ts'
+import { GroupTable } from './table.ts'
 import { GroupJoins } from './joins.ts'
 import { expireOffsets } from './offset-deletion.ts'
+import type { Group } from './any-group.ts'
 
 /**
  * The default limit for the total size of the protocols and assignments of all members of all

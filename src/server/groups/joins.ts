@@ -12,7 +12,8 @@ import { sizeOfProtocols } from './classic-member.ts'
 import { type ClassicMembership, hasLongName, type JoinRequest } from './classic-membership.ts'
 import { groupRecord } from './records.ts'
 import { hasInvalidLength } from './subscribed-topics.ts'
-import type { Group, GroupTable } from './table.ts'
+import type { GroupTable } from './table.ts'
+import type { Group } from './any-group.ts'
 
 /**
  * The limit for the total size of one member's protocols. More would not fit in the group's record.

@@ -7,7 +7,7 @@ import { countAssignedPartitions } from '../../kafka/assignors/assignment.ts'
 import { RECORD_OVERHEAD_BYTES } from '../coordinator/append.ts'
 import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
-import type { Group } from './table.ts'
+import type { Group } from './any-group.ts'
 
 /** The maximum number of members in a chunk. More would not fit in a batch. */
 const MEMBERS_AT_ONCE = 1000

@@ -6,7 +6,7 @@
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
-import type { Group } from './table.ts'
+import type { Group } from './any-group.ts'
 
 /** The identity of a client that commits offsets. */
 export interface Committer {

@@ -5,9 +5,10 @@
  */
 import type { OffsetKey } from '../../kafka/internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
-import type { Group, GroupTable } from './table.ts'
+import type { GroupTable } from './table.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
+import type { Group } from './any-group.ts'
 
 /** The number of offsets that are examined or deleted in one step. */
 export const OFFSETS_AT_ONCE = 1000

@@ -13,7 +13,7 @@ import {
   checkTransactionalCommit,
   type Committer,
 } from './offset-checks.ts'
-import type { Group, GroupTable } from './table.ts'
+import type { GroupTable } from './table.ts'
 import { MAKE_ROOM_HINT } from './usage.ts'
 import type {
   CommittedOffset,
@@ -25,6 +25,7 @@ import type { VerificationGuard } from '../../storage/index.ts'
 import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
 import { offsetRecord, offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
+import type { Group } from './any-group.ts'
 
 /**
  * The number of offsets that a fetch of all offsets of a group reads without a pause, and so as a

@@ -7,7 +7,6 @@ import type { GroupRecord } from '../../kafka/protocol/messages/group-records.ts
 import type { ErrorName } from '../../base/error-codes.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import type { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
@@ -25,9 +24,7 @@ import { type GroupLimits, GroupUsage } from './usage.ts'
 import { UnsupportedGroups } from './unsupported-groups.ts'
 import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
 import { offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
-
-/** A group of either protocol. */
-export type Group = ClassicGroup | ConsumerGroup
+import type { Group } from './any-group.ts'
 
 /** The version with which the records of consumer groups are written. */
 const CONSUMER_VERSION = 0

@@ -1,9 +1,7 @@
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import type { ConsumerGroup } from './consumer/group.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-
-type Group = ClassicGroup | ConsumerGroup
+import type { Group } from './any-group.ts'
 
 /** The limit for the total length of the ids of all groups. */
 const MAX_ID_CHARS = 33_554_432

@@ -8,6 +8,7 @@ import type { Permit } from '../opening/permit.ts'
 import type { Log } from '../log/log.ts'
 import type { ClockSkew } from '../config/clock-skew.ts'
 
+/** The topic and number that identify a partition. */
 export interface TopicPartition {
   readonly topic: string
   readonly partition: number

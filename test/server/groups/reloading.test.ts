@@ -2,11 +2,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
-import { GroupTable, type Group } from '../../../src/server/groups/table.ts'
+import { GroupTable } from '../../../src/server/groups/table.ts'
 import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { classicPair, JOINING, TOPIC } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import type { Group } from '../../../src/server/groups/any-group.ts'
 
 it('the topics of an expression are not written for a group that is half read', async () => {
   const groups = new GroupHarness()

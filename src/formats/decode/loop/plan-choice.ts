@@ -10,8 +10,7 @@ import { ID_BYTES, SCHEMA_HEADERS, unframe } from '../schemas/framing.ts'
 import { LOWEST_TAG } from '../protobuf/indexes.ts'
 import { type FindPlanRule, type Plan, PlannedValue, type PlanRule } from './plan.ts'
 import { schemaIdJson } from '../schemas/ids.ts'
-
-type Part = 'key' | 'value'
+import type { Part } from '../part.ts'
 
 /** The maximum number of rules. They are searched for each row, so only the newest are kept. */
 const MAX_RULES = 256

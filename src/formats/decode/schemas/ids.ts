@@ -7,8 +7,7 @@ import { WrongRecordsError } from '../../../read/wrong-records-error.ts'
 import type { DecoderCache } from '../decoder-cache.ts'
 import { isGuid, unframe } from './framing.ts'
 import { hasGlueHeader } from './glue.ts'
-
-type Part = 'key' | 'value'
+import type { Part } from '../part.ts'
 
 /**
  * The exclusive limit of a plausible schema id. Bytes that begin with a larger one are assumed to

@@ -19,7 +19,7 @@ import {
   SHARE_GROUP_DESCRIBE,
   STREAMS_GROUP_DESCRIBE,
 } from './exchanges.ts'
-import type { PartitionId } from '../../../kafka/client/partition-id.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
 
 /** A group, and the broker that coordinates it. */
 export interface LocatedGroup {
@@ -33,12 +33,12 @@ export interface GroupDescription extends Pick<
   'state' | 'protocolType' | 'assignor'
 > {
   readonly members: readonly (Omit<GroupMember, 'partitions'> & {
-    readonly assigned: readonly PartitionId[]
+    readonly assigned: readonly TopicPartition[]
   })[]
 }
 
 /** A committed offset, or the start offset of a share group. */
-export interface GroupPartitionPosition extends PartitionId {
+export interface GroupPartitionPosition extends TopicPartition {
   readonly offset: bigint
   readonly leaderEpoch: number
   readonly metadata: string
@@ -64,7 +64,7 @@ function onlyEntry<T extends { readonly errorCode?: number | undefined }>(
   throw refusal(errorName(code), `the coordinator does not describe the group ${groupId}`)
 }
 
-const placesIn = (topic: string, partitions: readonly number[]): PartitionId[] =>
+const placesIn = (topic: string, partitions: readonly number[]): TopicPartition[] =>
   partitions.map((partition) => ({ topic, partition }))
 
 /** Reads the state and members of a group. Each type of group has a request of its own. */
@@ -79,7 +79,7 @@ export async function describeGroup(
       groups: [groupId],
     })
     const { groupState, protocolType, protocolData, members } = onlyEntry(groups, groupId)
-    const assignedBy = (bytes: Buffer): PartitionId[] => {
+    const assignedBy = (bytes: Buffer): TopicPartition[] => {
       const assignment =
         protocolType === 'consumer'
           ? embeddedMessage(CONSUMER_PROTOCOL_ASSIGNMENT, bytes)
@@ -149,7 +149,7 @@ function memberOf(
     readonly groupInstanceId?: string | null | undefined
     readonly instanceId?: string | null | undefined
   },
-  assigned: readonly PartitionId[],
+  assigned: readonly TopicPartition[],
 ): GroupDescription['members'][number] {
   const { memberId, instanceId = null, groupInstanceId = instanceId, clientId, clientHost } = member
   return { memberId, groupInstanceId, clientId, clientHost, assigned }

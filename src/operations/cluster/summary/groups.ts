@@ -28,8 +28,9 @@ import {
   listOffsets,
   LOG_START,
 } from '../../../kafka/client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { partitionIdsOf, readTopics } from './partitions.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
 
 const TYPES: readonly LocatedGroup['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
 
@@ -138,7 +139,7 @@ function readGroup(cluster: Cluster, listed: LocatedGroup): Promise<ClusterGroup
   })
 }
 
-function assignedTo({ members }: GroupDescription): PartitionId[] {
+function assignedTo({ members }: GroupDescription): TopicPartition[] {
   return members.flatMap(({ assigned }) => assigned)
 }
 

@@ -5,7 +5,7 @@ import type {
 } from '../../../kafka/protocol/messages/metadata-response.ts'
 import { readAllMetadata } from '../../../kafka/client/catalog.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
-import type { PartitionId } from '../../../kafka/client/partition-id.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 
@@ -26,6 +26,6 @@ export async function readTopics(
   return { ...response, topics: topics.sort((a, b) => byTopic(a.name, b.name)) }
 }
 
-export function partitionIdsOf({ name, partitions }: NamedTopic): PartitionId[] {
+export function partitionIdsOf({ name, partitions }: NamedTopic): TopicPartition[] {
   return partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex }))
 }

@@ -3,15 +3,16 @@ import { KafkatsError } from '../../../base/errors.ts'
 import { askLeaders } from '../../../kafka/client/ask-leaders.ts'
 import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
-import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { refusal } from '../../../kafka/client/refusal.ts'
 import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
 
 /**
  * The state of a producer in one partition of a running cluster, as the leader reports it in
  * DescribeProducers.
  */
-export interface PartitionProducer extends PartitionId {
+export interface PartitionProducer extends TopicPartition {
   /** The id of the broker that has described the producer. */
   readonly leader: number
   readonly producerId: bigint
@@ -30,7 +31,7 @@ export interface PartitionProducer extends PartitionId {
  */
 export function describeProducers(
   cluster: Cluster,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   isWanted: (producer: PartitionProducer) => boolean,
 ): Promise<ReadonlyMap<string, readonly PartitionProducer[] | KafkatsError>> {
   return askLeaders(cluster, places, async (leader, own) => {
@@ -44,9 +45,9 @@ export function describeProducers(
 async function describeAt(
   cluster: Cluster,
   leader: number,
-  places: readonly PartitionId[],
+  places: readonly TopicPartition[],
   isWanted: (producer: PartitionProducer) => boolean,
-): Promise<(readonly [PartitionId, readonly PartitionProducer[] | KafkatsError])[]> {
+): Promise<(readonly [TopicPartition, readonly PartitionProducer[] | KafkatsError])[]> {
   const { topics } = await cluster.send(leader, DESCRIBE_PRODUCERS, {
     topics: Array.from(
       Map.groupBy(places, ({ topic }) => topic),
@@ -74,7 +75,7 @@ async function describeAt(
   })
 }
 
-function notDescribed(errorCode: number, leader: number, place: PartitionId): KafkatsError {
+function notDescribed(errorCode: number, leader: number, place: TopicPartition): KafkatsError {
   const name = errorName(errorCode)
   return name === 'TOPIC_AUTHORIZATION_FAILED'
     ? unreadableTopic(place.topic)
@@ -107,11 +108,11 @@ export async function describeAgain(
 }
 
 /** Returns a key that identifies a producer together with its partition. */
-export function producerKeyOf(producer: PartitionId & { readonly producerId: bigint }): string {
+export function producerKeyOf(producer: TopicPartition & { readonly producerId: bigint }): string {
   return `${nameOfPartition(producer)} ${producer.producerId}`
 }
 
 /** Returns the distinct partitions of the producers. */
-export function partitionsOfProducers(producers: readonly PartitionProducer[]): PartitionId[] {
+export function partitionsOfProducers(producers: readonly PartitionProducer[]): TopicPartition[] {
   return [...new Map(producers.map((each) => [nameOfPartition(each), each])).values()]
 }

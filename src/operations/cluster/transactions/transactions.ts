@@ -15,7 +15,7 @@ import {
   type ListedOffsets,
   listOffsets,
 } from '../../../kafka/client/list-offsets.ts'
-import { nameOfPartition, type PartitionId } from '../../../kafka/client/partition-id.ts'
+import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { partitionsOfTopic } from '../../../kafka/client/cluster-partition.ts'
 import { OFFSETS_TOPIC } from '../../../kafka/internal-topics/internal-topics.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
@@ -29,6 +29,7 @@ import {
   partitionsOfProducers,
   unreadableTopic,
 } from './producers.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
 
 /** A transaction that is open in one partition of a cluster. */
 export interface ClusterTransaction {
@@ -117,7 +118,10 @@ export function transactionsOfCluster(
 async function chosenPlaces(
   cluster: Cluster,
   { topic, partition }: TopicChoice,
-): Promise<{ readonly places: readonly PartitionId[]; readonly hidden: readonly KafkatsError[] }> {
+): Promise<{
+  readonly places: readonly TopicPartition[]
+  readonly hidden: readonly KafkatsError[]
+}> {
   if (topic !== undefined)
     return { places: await partitionsOfTopic(cluster, topic, { partition }), hidden: [] }
   // No transaction writes to an internal topic other than `__consumer_offsets`, so the user needs

@@ -10,7 +10,6 @@ import { highest, lowest } from '../../../base/collections/highest.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import { targetCompaction } from '../../repair/target-compaction.ts'
-import type { OffsetRange } from '../../repair/offset-set.ts'
 import { Coverage } from './coverage.ts'
 import { HoleLayout, type BatchRun } from './hole-layout.ts'
 import { epochProblem, historyProblem } from './history.ts'
@@ -18,6 +17,7 @@ import { erasedBases, type ExaminedLog, type Hole } from './holes.ts'
 import { keepsLatestValues } from './latest-values.ts'
 import { Remains } from './remains.ts'
 import type { PlacedBatch, LogCopy } from './log-copy.ts'
+import type { OffsetRange } from '../../offset-range.ts'
 
 /**
  * The content that replaces the bytes from `position` to `end` of a segment, and may continue in

@@ -15,10 +15,10 @@ import {
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../../storage/index.ts'
-import type { OffsetRange } from '../../repair/offset-set.ts'
 import type { ExaminedLog, Hole } from './holes.ts'
 import type { Remains } from './remains.ts'
 import type { PlacedBatch } from './log-copy.ts'
+import type { OffsetRange } from '../../offset-range.ts'
 
 /** Consecutive batches in one file of another log that are copied into one segment. */
 export interface BatchRun {

@@ -15,7 +15,7 @@ import {
   parsePartitionDir,
   updateCheckpoint,
 } from '../../../storage/index.ts'
-import { type OffsetRange, OffsetSet } from '../../repair/offset-set.ts'
+import { OffsetSet } from '../../repair/offset-set.ts'
 import type { RepairOptions } from '../../repair/run-repair.ts'
 import { batchRunOf } from './hole-layout.ts'
 import { identityProblem } from './history.ts'
@@ -23,6 +23,7 @@ import { type Fill, HoleFiller } from './hole-filler.ts'
 import { type Hole, holesOf, needsFilling } from './holes.ts'
 import { haveSameRecords, type PlacedBatch, type LogCopy } from './log-copy.ts'
 import { type LoneBatch, LogSurvey } from './survey.ts'
+import type { OffsetRange } from '../../offset-range.ts'
 
 /**
  * The repairs that other copies can make to a damaged log, and the damage that they cannot repair.

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import { InvalidInputError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { shortList } from '../../../base/text/short-list.ts'
 import { logFileName } from '../../../storage/index.ts'
-import { type OffsetRange, OffsetSet } from '../../repair/offset-set.ts'
+import { OffsetSet } from '../../repair/offset-set.ts'
 import type { RefilledRange, RepairFinding, RepairTarget } from '../../repair/result.ts'
 import type { RefillPlan } from './plan.ts'
+import type { OffsetRange } from '../../offset-range.ts'
 
 /** The maximum number of offset ranges that one message lists. */
 const MAX_NAMED = 10

@@ -60,7 +60,7 @@ import {
   type RepairTarget,
 } from '../result.ts'
 import { endOfBatches } from '../end-of-batches.ts'
-import type { RepairOptions } from '../run-repair.ts'
+import type { RepairOptions, LogSummary } from '../run-repair.ts'
 import { undoGaps } from './gaps.ts'
 import { updateLaterBackup } from './later-backups.ts'
 import { withoutSpoiledIndexes } from './spoiled-indexes.ts'
@@ -223,13 +223,7 @@ function markIfWritable(fs: FileSystem, backupDir: string): void {
   }
 }
 
-interface PartitionState {
-  readonly logStartOffset: bigint
-  readonly logEndOffset: bigint
-  readonly segments: number
-}
-
-function offsetsOf(fs: FileSystem, dir: string): PartitionState {
+function offsetsOf(fs: FileSystem, dir: string): LogSummary {
   const start = readStoredStart(fs, dir)
   if (logsIn(fs, dir).length === 0) {
     return { logStartOffset: start ?? 0n, logEndOffset: start ?? 0n, segments: 0 }
@@ -260,7 +254,7 @@ function predictState(
     readonly files: readonly BackedUpFile[]
     readonly checkpointFs: FileSystem
   },
-): PartitionState {
+): LogSummary {
   const before = offsetsOf(fs, dir)
   const gone = new Set(files.flatMap(({ name, sizeBefore }) => (sizeBefore === null ? name : [])))
   const back = files.flatMap(({ name, sizeBefore }) => (sizeBefore === null ? [] : name))

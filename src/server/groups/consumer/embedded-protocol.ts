@@ -22,7 +22,7 @@ import {
   MAX_SUBSCRIPTION_LENGTH,
 } from '../../long-names.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
-import { assignmentIn } from './records.ts'
+import { assignmentIn, type TopicIdPartitions } from './records.ts'
 
 /**
  * The newest known version. A later version is read as this one, because versions only add fields
@@ -39,11 +39,6 @@ const MAX_ELEMENTS = 100_000
  * pause.
  */
 const MAX_ASSIGNED = 25_000
-
-interface TopicPartitions {
-  readonly topicId: string
-  readonly partitions: readonly number[]
-}
 
 /**
  * Decodes a member's subscription.
@@ -75,7 +70,7 @@ const STALE_PARTITIONS = 10_000
 export function resolveTopicIds(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
   image: MetadataImage,
-): TopicPartitions[] {
+): TopicIdPartitions[] {
   return topics.flatMap(({ topic, partitions }) => {
     const known = image.topics.get(topic)
     return known === undefined ? [] : [{ topicId: known.topicId, partitions }]

@@ -17,7 +17,8 @@ import type { ConsumerMember } from './member.ts'
  * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
  */
 
-interface TopicPartitions {
+/** Some partitions of one topic, as the records of a consumer group list them. */
+export interface TopicIdPartitions {
   readonly topicId: string
   readonly partitions: readonly number[]
 }
@@ -26,10 +27,10 @@ interface TopicPartitions {
  * The ordered assignment for each list in a record that was built here. It saves work when the
  * record is replayed after its write, which cannot pause.
  */
-const assignments = new WeakMap<readonly TopicPartitions[], Assignment>()
+const assignments = new WeakMap<readonly TopicIdPartitions[], Assignment>()
 
 /** Caches `ordered` as the result of {@link assignmentIn} for `topics`, and returns `topics`. */
-function withCachedAssignment<Topics extends readonly TopicPartitions[]>(
+function withCachedAssignment<Topics extends readonly TopicIdPartitions[]>(
   topics: Topics,
   ordered: Assignment,
 ): Topics {
@@ -38,7 +39,7 @@ function withCachedAssignment<Topics extends readonly TopicPartitions[]>(
 }
 
 /** The assignment in a record, in the order in which Java lists it. */
-export function assignmentIn(topics: readonly TopicPartitions[]): Assignment {
+export function assignmentIn(topics: readonly TopicIdPartitions[]): Assignment {
   const known = assignments.get(topics)
   if (known !== undefined) return known
   const byTopic = new Map<string, readonly number[]>()
@@ -77,7 +78,7 @@ function partitionsInJavaOrder(all: readonly number[]): readonly number[] {
   return ordered
 }
 
-export function topicPartitionsOf(assignment: Assignment): TopicPartitions[] {
+export function topicPartitionsOf(assignment: Assignment): TopicIdPartitions[] {
   return Array.from(assignment, ([topicId, partitions]) => ({ topicId, partitions }))
 }
 
@@ -128,7 +129,7 @@ export function currentAssignmentRecord(groupId: string, member: ConsumerMember)
   // Only newer versions of Kafka write the epochs of partitions, in a field that older ones ignore.
   const partitionsOf = (
     assignment: Assignment,
-  ): (TopicPartitions & { readonly assignmentEpochs: readonly number[] })[] =>
+  ): (TopicIdPartitions & { readonly assignmentEpochs: readonly number[] })[] =>
     Array.from(assignment, ([topicId, partitions]) => ({
       topicId,
       partitions,
