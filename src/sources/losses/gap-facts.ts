@@ -251,8 +251,7 @@ export class GapEvidence {
   /**
    * Whether an empty segment looks as the cleaner leaves it: its indexes are empty too, and its
    * producer snapshot is untouched. An empty snapshot shows that something else has emptied the
-   * files.
-   * `from` and `to` are the offsets of an empty segment.
+   * files. `from` and `to` are the offsets of the segment.
    */
   #mayBeEmptied({ from, to }: OffsetSpan): boolean {
     const { fs, dir, bases, snapshots } = this.#expected
