@@ -47,7 +47,7 @@ export async function appendRequestOf(
   checkAppendFlags(flags)
   const target = appendTargetOf(args, flags, { acceptsLogDir: false })
   if (target.kind === 'cluster') refuseDirFlags(flags)
-  if (target.kind === 'root' && flags.input === 'batches')
+  if (target.kind === 'log-dir' && flags.input === 'batches')
     throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
   const named = flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
   const headers = headersOf(flags)
@@ -85,7 +85,7 @@ export async function appendRequestOf(
       preferred: tools.has('-P') ? 'crc32' : undefined,
       onPreferred: () => noteOtherHash(tools),
     },
-    isOnePartition: target.kind === 'folder' || flags.partition !== undefined,
+    isOnePartition: target.kind === 'partition-dir' || flags.partition !== undefined,
     partitions: flags.partitions,
     changesTopic: (flags.config ?? flags.partitions) !== undefined,
     writing,

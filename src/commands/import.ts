@@ -125,7 +125,8 @@ batches are kept and reported. If the import of a file into a directory is kille
       records: { encoding, now: () => nowOf(flags.now), newTimestamps: flags['new-timestamps'] },
       throughput: flags.throughput,
       partitioner,
-      mergesIntoOne: flags.merge && (target.kind === 'folder' || flags.partition !== undefined),
+      mergesIntoOne:
+        flags.merge && (target.kind === 'partition-dir' || flags.partition !== undefined),
       partitions: flags.partitions,
       writing,
       journalKey,

@@ -5,7 +5,7 @@
  * copy has missed tombstones.
  */
 import { basename, dirname, join } from 'node:path'
-import type { ClusterTopic } from '../kafka/client/catalog.ts'
+import type { CatalogTopic } from '../kafka/client/catalog.ts'
 import type { Cluster } from '../kafka/client/cluster.ts'
 import { listOffsets, LOG_START } from '../kafka/client/list-offsets.ts'
 import { nameOfPartition } from '../kafka/client/partition-id.ts'
@@ -66,7 +66,7 @@ export class EarlierCopies {
   }
 
   /** Retires the copies of the topics whose names belong to new topics in the cluster. */
-  retireReplaced(topics: readonly ClusterTopic[]): void {
+  retireReplaced(topics: readonly CatalogTopic[]): void {
     const { mirrorDir, commits, completeness, onNote } = this.#options
     const replaced = new Set<string>()
     for (const topic of mirrorDir.replacedBy(topics)) {
@@ -91,7 +91,7 @@ export class EarlierCopies {
    */
   async findDeleted(
     cluster: Cluster,
-    topics: readonly ClusterTopic[],
+    topics: readonly CatalogTopic[],
     refills: readonly LeasedTopic[],
   ): Promise<IsDeleted> {
     const ids = new Set(topics.map(({ topicId }) => topicId))

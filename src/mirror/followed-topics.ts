@@ -4,7 +4,7 @@
  * topics that it reads (mirror/leases.ts).
  */
 import { join } from 'node:path'
-import { type Catalog, type ClusterTopic, readSettings } from '../kafka/client/catalog.ts'
+import { type Catalog, type CatalogTopic, readSettings } from '../kafka/client/catalog.ts'
 import type { Cluster } from '../kafka/client/cluster.ts'
 import { nameOfPartition } from '../kafka/client/partition-id.ts'
 import { refusal } from '../kafka/client/refusal.ts'
@@ -152,7 +152,7 @@ export class FollowedTopics {
    * Whether a topic must not be copied until a restore has finished. Copying would either append
    * the restored records to the copy that they came from, or move that copy away.
    */
-  #mustWait({ name, topicId }: ClusterTopic): boolean {
+  #mustWait({ name, topicId }: CatalogTopic): boolean {
     const ownId = this.#mirrorDir.image.topics.get(name)?.topicId
     if (ownId === undefined) return false
     return (
@@ -244,7 +244,7 @@ export class FollowedTopics {
   }
 
   #copyOf(
-    { name: topic, topicId, isInternal }: Pick<ClusterTopic, 'name' | 'topicId' | 'isInternal'>,
+    { name: topic, topicId, isInternal }: Pick<CatalogTopic, 'name' | 'topicId' | 'isInternal'>,
     partition: number,
   ): MirrorCopy {
     const name = `${topic}-${partition}`

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { runToCompletion } from '../base/concurrency/steps.ts'
 import { OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import { randomUuid } from '../base/bytes/uuid.ts'
-import type { ClusterTopic, TopicSetting } from '../kafka/client/catalog.ts'
+import type { CatalogTopic, TopicSetting } from '../kafka/client/catalog.ts'
 import type {
   ConfigValues,
   MetadataChange,
@@ -61,7 +61,7 @@ export interface MirrorOrigin {
 }
 
 /** A topic of the cluster; its settings are undefined if the user may not see them. */
-export interface MirroredTopic extends ClusterTopic {
+export interface MirroredTopic extends CatalogTopic {
   readonly settings: readonly TopicSetting[] | undefined
 }
 
@@ -223,7 +223,7 @@ export class MirrorDir {
   }
 
   /** Returns the mirror's topics whose names belong to topics with other ids in the cluster. */
-  replacedBy(topics: readonly ClusterTopic[]): readonly TopicImage[] {
+  replacedBy(topics: readonly CatalogTopic[]): readonly TopicImage[] {
     return topics.flatMap(({ name, topicId }) => {
       const known = this.image.topics.get(name)
       return known === undefined || known.topicId === topicId ? [] : known
@@ -341,7 +341,7 @@ function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[
 }
 
 function epochChanges(
-  { topicId, partitions }: ClusterTopic | TopicImage,
+  { topicId, partitions }: CatalogTopic | TopicImage,
   known: TopicImage | undefined,
 ): MetadataChange[] {
   const changes: MetadataChange[] = []

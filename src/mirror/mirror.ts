@@ -47,13 +47,13 @@ export interface MirrorResult {
  */
 export async function mirror(
   target: ClusterClientOptions,
-  root: string,
+  logDir: string,
   options: MirrorOptions = {},
 ): Promise<MirrorResult> {
-  const stored = readMirrorOrigin(root)
+  const stored = readMirrorOrigin(logDir)
   // A mirror that began with Kafka's internal topics always copies them.
   const internal = options.internal === true || stored?.internal === true
-  const keepMs = options.keepMs ?? defaultKeepMs(root, stored, options)
+  const keepMs = options.keepMs ?? defaultKeepMs(logDir, stored, options)
   if (internal && keepMs > 0) {
     throw new InvalidArgumentError(
       'a mirror cannot have both --keep and --internal, because an exact copy of __consumer_offsets deletes the offsets that the cluster deletes',
@@ -68,13 +68,13 @@ export async function mirror(
   let mirrorDir: MirrorDir | undefined
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
-    const image = stored && options.topics && readMetadataImage(root)
+    const image = stored && options.topics && readMetadataImage(logDir)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
-    const hasBegun = stored?.clusterId === catalog.clusterId && containsLogs(root)
+    const hasBegun = stored?.clusterId === catalog.clusterId && containsLogs(logDir)
     const losses = (hasBegun && options.findLosses?.()) || []
-    await repairLosses(losses, { ...origin, cluster, catalog, logDir: root, now, once, onNote })
-    mirrorDir = MirrorDir.open(root, origin)
+    await repairLosses(losses, { ...origin, cluster, catalog, logDir, now, once, onNote })
+    mirrorDir = MirrorDir.open(logDir, origin)
     const connect = (): Promise<Cluster> => Cluster.connect({ ...target, sameAs: cluster })
     const run = { ...options, keepMs, losses, connect }
     const mirroring = new Mirroring(cluster, mirrorDir, selection, run)
@@ -88,7 +88,7 @@ export async function mirror(
     mirrorDir.close()
     const { clusterId } = catalog
     result = {
-      root,
+      root: logDir,
       clusterId,
       partitions,
       groups,
@@ -102,7 +102,7 @@ export async function mirror(
     await cluster.close()
   }
   const [failure] = failures
-  const loss = once && result !== undefined ? takeLosses(root, { onNote, signal }) : undefined
+  const loss = once && result !== undefined ? takeLosses(logDir, { onNote, signal }) : undefined
   if (loss !== undefined) {
     // A loss is thrown in preference to a failure, which may last for many runs and would hide it.
     if (failure instanceof Error) onNote(failure.message)
@@ -118,7 +118,7 @@ export async function mirror(
  * repeats the cluster's deletions. There is no default, because no duration suits every disk.
  */
 function defaultKeepMs(
-  root: string,
+  logDir: string,
   stored: MirrorOrigin | undefined,
   { internal }: MirrorOptions,
 ): number {
@@ -129,7 +129,7 @@ function defaultKeepMs(
       ? "a mirror with the internal topics repeats the cluster's deletions, so each run needs --internal; for a backup, name another directory and give --keep 30d"
       : 'for a backup, give a duration such as "--keep 30d", or "--keep forever"; with "--keep 0", the mirror deletes whatever the cluster deletes, even by mistake'
   throw new InvalidArgumentError(
-    `--keep is missing, which says how long ${root} keeps the records that the cluster deletes`,
+    `--keep is missing, which says how long ${logDir} keeps the records that the cluster deletes`,
     { hint },
   )
 }

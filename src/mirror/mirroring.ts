@@ -23,9 +23,9 @@ import type { MirrorDir } from './mirror-dir.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import type { MirrorLoss } from './losses.ts'
 import type { MirrorCopy } from './mirror-copy.ts'
-import type { MirrorTopicSelection, TopicChoice } from './topic-selection.ts'
+import type { MirrorTopicSelection, MirrorTopicChoice } from './topic-selection.ts'
 
-export interface MirrorOptions extends TopicChoice {
+export interface MirrorOptions extends MirrorTopicChoice {
   /** Whether Kafka's internal topics are copied too. */
   readonly internal?: boolean | undefined
   /** How long to keep what the cluster has deleted, up to Infinity. It is required unless the last run had a duration, or with `internal`. */

@@ -3,7 +3,7 @@
  * `--internal` flags, and finds out what has become of mirrored topics that the cluster's catalog
  * lacks.
  */
-import type { Catalog, ClusterTopic } from '../kafka/client/catalog.ts'
+import type { Catalog, CatalogTopic } from '../kafka/client/catalog.ts'
 import { type Cluster, metadataRequest } from '../kafka/client/cluster.ts'
 import { METADATA, METADATA_BY_ID } from '../kafka/client/exchanges.ts'
 import { refusal } from '../kafka/client/refusal.ts'
@@ -14,7 +14,7 @@ import { isKafkaInternalTopic } from '../kafka/internal-topics/internal-topics.t
 
 const ALL = '.*'
 
-export interface TopicChoice {
+export interface MirrorTopicChoice {
   /** The names or regular expressions of the topics to copy; all topics by default. */
   readonly topics?: readonly string[] | undefined
   /**
@@ -25,7 +25,7 @@ export interface TopicChoice {
 }
 
 export interface SelectedTopics {
-  readonly listed: readonly ClusterTopic[]
+  readonly listed: readonly CatalogTopic[]
   /**
    * The selected topics that the mirror has and the cluster does not list, and whether they are
    * deleted or hidden by ACLs.
@@ -44,7 +44,7 @@ export class MirrorTopicSelection {
   readonly internal: boolean
 
   /** @throws InvalidArgumentError for an invalid expression */
-  constructor({ topics = [ALL], excluded = [] }: TopicChoice, internal: boolean) {
+  constructor({ topics = [ALL], excluded = [] }: MirrorTopicChoice, internal: boolean) {
     this.#wanted = new Map(topics.map((each) => [each, new TopicPattern(each)]))
     this.#excluded = excluded.map((each) => new TopicPattern(each, '--exclude-topic'))
     this.internal = internal

@@ -17,7 +17,7 @@ import {
 } from './arguments.ts'
 import { withOpeningHint } from './hints.ts'
 import { RecordLogIterator } from './iterator.ts'
-import { RecordLogReader, type ReaderContext } from './reader.ts'
+import { RecordLogReader, type LogReaderContext } from './reader.ts'
 import type {
   AppendedOffsets,
   DeleteRecordsOptions,
@@ -69,10 +69,10 @@ export async function openRecordLog(
 }
 
 class OpenRecordLog implements RecordLog {
-  readonly #log: ReaderContext
+  readonly #log: LogReaderContext
   #closed: Promise<void> | undefined
 
-  constructor(parts: Omit<ReaderContext, 'ensureOpen'>) {
+  constructor(parts: Omit<LogReaderContext, 'ensureOpen'>) {
     this.#log = { ...parts, ensureOpen: () => this.#ensureOpen() }
   }
 

@@ -28,7 +28,7 @@ import { errorOf } from '../sources/omission.ts'
 const RECORDS_PER_CHECK = 256
 
 /** The parts of an open log that its readers need. */
-export interface ReaderContext {
+export interface LogReaderContext {
   readonly stored: StoredLog
   /** The readers that have begun and not ended. */
   readonly readers: Set<RecordLogReader>
@@ -49,7 +49,7 @@ const DONE: Next = { done: true, value: undefined }
  * `ReadPin` that limits the cleaner of the log's own writer.
  */
 export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
-  readonly #log: ReaderContext
+  readonly #log: LogReaderContext
   readonly #options: ReadLogOptions
   #signal: AbortSignal | undefined
   /** The records that were read ahead. The records from `#index` on have not been returned yet. */
@@ -91,7 +91,7 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
   #pending: Promise<Next> | undefined
   #endWait: (() => void) | undefined
 
-  constructor(log: ReaderContext, options: ReadLogOptions) {
+  constructor(log: LogReaderContext, options: ReadLogOptions) {
     this.#log = log
     this.#options = options
   }

@@ -1,7 +1,7 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import {
   decodeInternalRecord,
-  type DecodedRecord,
+  type DecodedInternalRecord,
 } from '../kafka/internal-topics/internal-records.ts'
 import { ByteEscapes, type TextBuffer } from '../base/text/text-buffer.ts'
 import {
@@ -67,7 +67,7 @@ function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): vo
 export function decodedToText({
   key,
   value,
-}: Extract<DecodedRecord, { kind: 'record' }>): readonly string[] {
+}: Extract<DecodedInternalRecord, { kind: 'record' }>): readonly string[] {
   const data = value === null ? NULL_TEXT : escapeData(value.data)
   if (key === undefined) return [`${value?.type ?? NULL_TEXT} ${data}`]
   return [`${key.type} ${escapeData(key.data)}`, data]

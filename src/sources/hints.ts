@@ -11,7 +11,7 @@ import {
   logDirOf,
   diskFileSystem,
   hasStaleLock,
-  isFolder,
+  isDirectory,
   parsePartitionDir,
 } from '../storage/index.ts'
 import { bestEffort } from '../base/machine-failure.ts'
@@ -66,7 +66,7 @@ export interface ErrorContext extends HintContext {
 export function hintFor(file: string | undefined, hint: Advice, context: HintContext = {}): string {
   if (file === undefined) return hint.hint
   const dir = (): string => {
-    const isOwn = parsePartitionDir(basename(file)) !== undefined || isDirectory(file)
+    const isOwn = parsePartitionDir(basename(file)) !== undefined || isDirectoryOnDisk(file)
     const found = isOwn ? file : dirname(file)
     return context.displayDir?.(found) ?? found
   }
@@ -108,8 +108,8 @@ function isBelowStaleLock(dir: string): boolean {
 }
 
 /** Checks the disk, because a copy of a partition directory may have any name. */
-function isDirectory(path: string): boolean {
-  return bestEffort(() => isFolder(diskFileSystem, path)) === true
+function isDirectoryOnDisk(path: string): boolean {
+  return bestEffort(() => isDirectory(diskFileSystem, path)) === true
 }
 
 /**

@@ -402,11 +402,11 @@ export function appendTargetOf(
     topic === undefined
       ? options.acceptsLogDir && !isPartitionName(dir) && classifyFreelyNamed(dir) !== 'log'
       : partition === undefined
-  if (isLogDir) return { kind: 'root', logDir: dir, topic, paths }
+  if (isLogDir) return { kind: 'log-dir', logDir: dir, topic, paths }
   const path = topic === undefined ? dir : join(dir, `${topic}-${partition}`)
   if (topic !== undefined && !isPartitionName(path))
     throw new InvalidArgumentError(`"${topic}-${partition}" is not the name of a partition`)
-  return { kind: 'folder', dir: destinationOf(path, { followLinks }), paths }
+  return { kind: 'partition-dir', dir: destinationOf(path, { followLinks }), paths }
 }
 
 /** The flags that apply only to a directory, and are refused for a cluster. */

@@ -142,7 +142,7 @@ export function importOptionsOf(
  * partition and can take a log. Otherwise returns undefined.
  */
 export function newLogOf(target: Destination): string | undefined {
-  if (target.kind !== 'root' || target.topic !== undefined) return undefined
+  if (target.kind !== 'log-dir' || target.topic !== undefined) return undefined
   return classifyFreelyNamed(target.logDir) === undefined ? undefined : target.logDir
 }
 
@@ -156,7 +156,7 @@ function choiceOf(flags: ImportFlags, target: Destination): PartitionChoice {
   if (name !== undefined) return { take: 'one', name }
   if (flags.merge) return { take: 'all' }
   if (newLogOf(target) !== undefined) return { take: 'by-first' }
-  if (target.kind === 'root')
+  if (target.kind === 'log-dir')
     return target.topic === undefined ? { take: 'all' } : { take: 'one-topic', name: target.topic }
   return target.kind === 'cluster' && target.cluster.partition === undefined
     ? { take: 'one-topic', name: target.cluster.topic }

@@ -125,9 +125,9 @@ function placeOf(target: Destination): Record<'topic' | 'beside', string | undef
   switch (target.kind) {
     case 'cluster':
       return { topic: target.cluster.topic, beside: undefined }
-    case 'folder':
+    case 'partition-dir':
       return { topic: sourceTopicOf(basename(resolve(target.dir))), beside: resolve(target.dir) }
-    case 'root':
+    case 'log-dir':
       return { topic: target.topic, beside: resolve(target.logDir, `${target.topic ?? 'topic'}-0`) }
   }
 }

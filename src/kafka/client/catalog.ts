@@ -15,7 +15,7 @@ import { DESCRIBE_CONFIGS, METADATA, METADATA_WITH_IDS } from './exchanges.ts'
 import { noBrokers, refusal } from './refusal.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 
-export interface ClusterTopic extends TopicLeaders {
+export interface CatalogTopic extends TopicLeaders {
   readonly name: string
   readonly isInternal: boolean
   /**
@@ -29,7 +29,7 @@ export interface Catalog {
   readonly clusterId: string
   /** The node ids of the live brokers. */
   readonly brokers: readonly number[]
-  readonly topics: ReadonlyMap<string, ClusterTopic>
+  readonly topics: ReadonlyMap<string, CatalogTopic>
 }
 
 /**
@@ -98,7 +98,7 @@ export async function readCatalog(cluster: Cluster): Promise<Catalog> {
   }
 }
 
-function topicOf(topic: MetadataResponseTopic): ClusterTopic[] {
+function topicOf(topic: MetadataResponseTopic): CatalogTopic[] {
   const { errorCode, name, topicId, isInternal = false } = topic
   if (errorCode !== ERROR_CODES.NONE || name === null || topicId === undefined) return []
   const counts = topic.partitions.map(({ replicaNodes }) => replicaNodes.length)

@@ -3,7 +3,7 @@ import { systemAuthorities } from '../../base/platform/system-authorities.ts'
 import { jaasOptions } from '../../base/text/jaas.ts'
 import type { ClientSettings, ConfiguredPartitioner, GivenSettings } from './client-settings.ts'
 import { readConfigFile } from './config-file.ts'
-import { ConfigValues, type SettingGetter } from './config-values.ts'
+import { ClientConfigValues, type SettingGetter } from './config-values.ts'
 import { type ClientLogin, PASSWORD_MECHANISMS } from './credentials.ts'
 import { authoritiesOf, certificatesOf } from './key-stores.ts'
 import { hasTokenSource, tokenLoginOf } from './oauth.ts'
@@ -40,7 +40,7 @@ export async function readClientProperties(
 }
 
 async function interpret(file: string, given: GivenSettings): Promise<ClientProperties> {
-  const values = new ConfigValues(readConfigFile(file))
+  const values = new ClientConfigValues(readConfigFile(file))
   const { get } = values
   const protocol = get('security.protocol')?.toUpperCase() ?? 'PLAINTEXT'
   if (!PROTOCOLS.includes(protocol)) {
@@ -49,7 +49,7 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
   const hasTls = protocol.endsWith('SSL') || given.tls === true || given.tlsCa !== undefined
   const hasSasl = protocol.startsWith('SASL_') || given.sasl !== undefined
   const jaas = hasSasl && given.sasl === undefined ? get(JAAS) : undefined
-  const options = new ConfigValues(jaas === undefined ? new Map() : jaasOptions(jaas, JAAS))
+  const options = new ClientConfigValues(jaas === undefined ? new Map() : jaasOptions(jaas, JAAS))
   const properties = {
     ...(hasTls && (await tlsOf(values, given))),
     sasl: hasSasl ? await loginOf(values, options, given) : undefined,
@@ -66,7 +66,10 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
   return properties
 }
 
-async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<ClientProperties> {
+async function tlsOf(
+  values: ClientConfigValues,
+  { tlsCa }: GivenSettings,
+): Promise<ClientProperties> {
   const { get } = values
   // Settings that a flag overrides are marked as used, so that they are not reported as ignored.
   if (tlsCa !== undefined)
@@ -89,8 +92,8 @@ async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<Cl
  * @param options the options of the login module in `sasl.jaas.config`
  */
 async function loginOf(
-  values: ConfigValues,
-  options: ConfigValues,
+  values: ClientConfigValues,
+  options: ClientConfigValues,
   { sasl: given, onNote }: GivenSettings,
 ): Promise<ClientLogin> {
   const { get } = values
@@ -136,7 +139,7 @@ async function loginOf(
   return { mechanism, user, password, isDelegationToken }
 }
 
-function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
+function hasTokensOfAws(values: ClientConfigValues, options: ClientConfigValues): boolean {
   return (
     values.matches('sasl.login.callback.handler.class', /\.IAMOAuthBearerLoginCallbackHandler$/) &&
     !hasTokenSource(values.get, options)

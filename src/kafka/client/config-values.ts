@@ -34,7 +34,7 @@ const HARMLESS = [
  * The settings of a client's properties file, or the options of its JAAS login module. The class
  * tracks which settings were used, so that the ignored ones can be reported to the user.
  */
-export class ConfigValues {
+export class ClientConfigValues {
   readonly #values: ReadonlyMap<string, string>
   readonly #used = new Set<string>()
 

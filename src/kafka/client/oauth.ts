@@ -6,7 +6,7 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { commaList } from '../../base/text/comma-list.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
-import type { ConfigValues, SettingGetter } from './config-values.ts'
+import type { ClientConfigValues, SettingGetter } from './config-values.ts'
 import type { TokenLogin } from './credentials.ts'
 import { authoritiesOf } from './key-stores.ts'
 import { refusal } from './refusal.ts'
@@ -26,7 +26,10 @@ const DEFAULT_LIFETIME_S = 60
  * @param options of `sasl.jaas.config`
  * @throws InvalidConfigError
  */
-export async function tokenLoginOf(get: SettingGetter, options: ConfigValues): Promise<TokenLogin> {
+export async function tokenLoginOf(
+  get: SettingGetter,
+  options: ClientConfigValues,
+): Promise<TokenLogin> {
   const login = { mechanism: 'OAUTHBEARER', extensions: extensionsOf(get, options) } as const
   const endpoint = get(ENDPOINT) ?? options.exact('oauth.token.endpoint.uri')
   if (endpoint === undefined) {
@@ -82,12 +85,12 @@ export async function tokenLoginOf(get: SettingGetter, options: ConfigValues): P
 }
 
 /** Whether a file says where {@link tokenLoginOf} gets its tokens. */
-export function hasTokenSource(get: SettingGetter, options: ConfigValues): boolean {
+export function hasTokenSource(get: SettingGetter, options: ClientConfigValues): boolean {
   const isSource = (name: string): boolean => /^oauth\.(token\.endpoint|access\.token)/.test(name)
   return get(ENDPOINT) !== undefined || options.names().some(isSource)
 }
 
-function extensionsOf(get: SettingGetter, options: ConfigValues): Map<string, string> {
+function extensionsOf(get: SettingGetter, options: ClientConfigValues): Map<string, string> {
   const listed = commaList(get('sasl.oauthbearer.extensions') ?? '').map((pair) => {
     const [, name, value = ''] = /^([^=]+)=(.*)$/.exec(pair) ?? []
     if (name !== undefined) return [name, value] as const

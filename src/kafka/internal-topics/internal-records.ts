@@ -61,7 +61,7 @@ export interface DecodedMessage {
   readonly value: unknown
 }
 
-export type DecodedRecord =
+export type DecodedInternalRecord =
   | {
       readonly kind: 'record'
       /** The key, or undefined for a framed record, which has none. */
@@ -88,7 +88,7 @@ export type DecodedRecord =
 export function decodeInternalRecord(
   decoder: InternalDecoder,
   record: { readonly key: Buffer | null; readonly value: Buffer | null },
-): DecodedRecord {
+): DecodedInternalRecord {
   try {
     const { kind, codecs } = DECODERS[decoder]
     return kind === 'framed'
@@ -105,7 +105,7 @@ export function decodeInternalRecord(
   }
 }
 
-function decodeFramed(codecs: FramedCodecs, value: Buffer | null): DecodedRecord {
+function decodeFramed(codecs: FramedCodecs, value: Buffer | null): DecodedInternalRecord {
   if (value === null)
     return { kind: 'unreadable', reason: 'the record has no value', newer: undefined }
   const found = readFramedRecord(codecs, value)
@@ -137,7 +137,7 @@ function decodeCoordinator(
   codecs: CoordinatorCodecs,
   key: Buffer | null,
   value: Buffer | null,
-): DecodedRecord {
+): DecodedInternalRecord {
   if (key === null) return { kind: 'unreadable', reason: 'the record has no key', newer: undefined }
   const found = readCoordinatorRecord(codecs, { key, value })
   if (found === undefined) return { kind: 'unknown', typeId: key.readInt16BE() }

@@ -13,7 +13,7 @@ import {
   type AppendPlace,
   type AppendTotals,
   diskFileSystem,
-  isFolder,
+  isDirectory,
   JournaledAppend,
   type Log,
   partitionDirName,
@@ -108,7 +108,7 @@ export function rollBackEarlierRun(
   if (
     rollBackSameCommand(
       fs,
-      isFolder(fs, path) ? followPath(fs, path).absolute : path,
+      isDirectory(fs, path) ? followPath(fs, path).absolute : path,
       command,
       options,
     )

@@ -23,9 +23,9 @@ interface ClusterPartitions extends ClusterClientOptions {
 
 /** One partition directory, or the partitions of a log directory. */
 export type DiskDestination =
-  | { readonly kind: 'folder'; readonly dir: string }
+  | { readonly kind: 'partition-dir'; readonly dir: string }
   /** Without a topic, each record goes to the partition that it was exported from. */
-  | { readonly kind: 'root'; readonly logDir: string; readonly topic: string | undefined }
+  | { readonly kind: 'log-dir'; readonly logDir: string; readonly topic: string | undefined }
 
 export type Destination =
   | DiskDestination
@@ -60,7 +60,7 @@ export async function appendToDisk(
     writing: LogDirAppendOptions,
     records = feed,
   ): Promise<FeedOutcome<AppendedTotals>> => {
-    if (target.kind === 'folder') return appendToPartitionDir(target.dir, writing, records)
+    if (target.kind === 'partition-dir') return appendToPartitionDir(target.dir, writing, records)
     const { logDir, topic } = target
     const destination =
       topic === undefined ? 'as-exported' : { topic, partitions, defaultPartitions, chooser }
@@ -84,7 +84,7 @@ export async function appendToDisk(
 
 /** Defers signals, and prints a note if the directory belongs to Redpanda, whose files differ. */
 export function beforeFirstWrite(target: DiskDestination, context: AppendContext): void {
-  const note = redpandaNote(target.kind === 'root' ? target.logDir : dirname(target.dir))
+  const note = redpandaNote(target.kind === 'log-dir' ? target.logDir : dirname(target.dir))
   if (note !== undefined) context.onNote(note)
   context.deferSignals()
 }

@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path'
 import { inputError, type Inputs } from '../../sources/locate/destinations/inputs.ts'
 import {
   diskFileSystem as fs,
-  isFolder,
+  isDirectory,
   isLivePartitionDir,
   isConfirmedLogWithSegments,
   logFileName,
@@ -28,7 +28,7 @@ export function refuseOwnInput(target: Target, inputs: Inputs, hint: string): vo
     isConfirmedLogWithSegments(fs, resolve(target.logDir))
   )
     throw inputError(target.logDir, 'name a directory outside that log')
-  for (const dir of partitionsOf(target).filter((each) => isFolder(fs, each))) {
+  for (const dir of partitionsOf(target).filter((each) => isDirectory(fs, each))) {
     // The active segment is checked separately, because an input may be another hard link to it.
     const active = join(dir, logFileName(segmentBases(fs, dir).at(-1) ?? 0n))
     // The log directory is checked too. If the inputs are the log directories of a cluster, the
@@ -42,7 +42,7 @@ export function refuseOwnInput(target: Target, inputs: Inputs, hint: string): vo
 function partitionsOf(target: Target): string[] {
   if ('dir' in target) return [target.dir]
   const logDir = resolve(target.logDir)
-  return (isFolder(fs, logDir) ? fs.list(logDir) : [])
+  return (isDirectory(fs, logDir) ? fs.list(logDir) : [])
     .filter((name) => isLivePartitionDir(name) && parsePartitionDir(name)?.topic === target.topic)
     .map((name) => join(logDir, name))
 }

@@ -120,7 +120,7 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
     if (target.kind === 'cluster')
       return appendToCluster(target, request, { feed, preview, chooser }, context)
     const writing = { ...request.writing, isRepeatable: isOfFiles || paths.length === 0, isLive }
-    if (target.kind === 'root' || request.batches === undefined || files === undefined) {
+    if (target.kind === 'log-dir' || request.batches === undefined || files === undefined) {
       const options = { ...writing, partitions: request.partitions, chooser, rehearsal: preview }
       return appendToDisk(target, options, feed, context)
     }

@@ -12,7 +12,7 @@ import {
   diskFileSystem,
   type FileSystem,
   isLogDir,
-  isFolder,
+  isDirectory,
   isInJournal,
   isOfBrokerGroup,
   isValidTopicName,
@@ -162,7 +162,8 @@ export async function copyToTopic(
   const copies = journalsIn(fs, logDir).filter(({ kind }) => kind === 'copy')
   const isOfTopic = (name: string): boolean =>
     parsePartitionDir(name)?.topic === topic && !copies.some((copy) => isInJournal(copy, name))
-  const isNew = !isFolder(fs, logDir) || (!isLogDir(fs, logDir) && !fs.list(logDir).some(isOfTopic))
+  const isNew =
+    !isDirectory(fs, logDir) || (!isLogDir(fs, logDir) && !fs.list(logDir).some(isOfTopic))
   const origins = from.sources.flatMap(({ partitionDir }) => partitionDir ?? [])
   if (to.isDryRun) return append(logDir, {})
   if (!isNew || !isValidTopicName(topic)) {

@@ -6,7 +6,7 @@ import { KafkatsError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
-import { diskFileSystem, isFolder } from '../../storage/index.ts'
+import { diskFileSystem, isDirectory } from '../../storage/index.ts'
 import { type FollowerAndLeader, hasDivergedFromLeader, matchLeader } from './leader-match.ts'
 import type { ReplicaDiff } from './replica-diff.ts'
 import type { LogDirDiff } from './two-paths.ts'
@@ -80,5 +80,5 @@ function needsTruncation(replicas: FollowerAndLeader): boolean {
 
 /** Returns whether a directory is on a disk, and not in an archive or a bucket. */
 function isOnDisk({ mounts }: Source, dir: string): boolean {
-  return mounts === undefined || bestEffort(() => isFolder(diskFileSystem, dir)) === true
+  return mounts === undefined || bestEffort(() => isDirectory(diskFileSystem, dir)) === true
 }

@@ -149,7 +149,7 @@ function newLogOf(
   input: ImportInput,
 ): DiskDestination | undefined {
   if (newDir === undefined || !input.isWithoutTopic) return undefined
-  return { kind: 'folder', dir: destinationOf(newDir, { followLinks }) }
+  return { kind: 'partition-dir', dir: destinationOf(newDir, { followLinks }) }
 }
 
 /** Returns a preview, which reads the input once more without notes, for the checks before a write. */

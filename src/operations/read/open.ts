@@ -16,7 +16,7 @@ export interface RecordsPlace {
   readonly target: (ClusterClientOptions & TopicsChoice) | undefined
 }
 
-export interface OpenOptions extends PipelineOptions {
+export interface OpenRecordsOptions extends PipelineOptions {
   readonly decoding: TypedDecoding
   /** The options of the worker threads and of the first checks, which only files have. */
   readonly files: Parameters<PartitionSourcePipeline['openFiles']>[1]
@@ -25,7 +25,7 @@ export interface OpenOptions extends PipelineOptions {
 }
 
 /** The selected records of each partition. The caller closes them. */
-export interface SelectedRecords extends OpenedRecords {
+export interface OpenedSelection extends OpenedRecords {
   /** Looks up the type that a schema declares for keys or values, for typed columns. */
   readonly findDeclaredType: FindDeclaredType
   /** Prints the notes that are due after the last record, such as those about a filter. */
@@ -35,8 +35,8 @@ export interface SelectedRecords extends OpenedRecords {
 /** Opens the records that `read` and `export` select. No record is read before the caller asks. */
 export async function openRecords(
   { source, target }: RecordsPlace,
-  { files, deliversPart, ...options }: OpenOptions,
-): Promise<SelectedRecords> {
+  { files, deliversPart, ...options }: OpenRecordsOptions,
+): Promise<OpenedSelection> {
   const search = new PartitionSourcePipeline(options)
   let records: OpenedRecords
   if (target === undefined) records = await search.openFiles(source, files, deliversPart)

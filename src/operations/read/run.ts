@@ -8,9 +8,9 @@ import { countSelectedRecords } from '../../read/count.ts'
 import { decoderNotes } from '../../read/print/internal-topic-hint.ts'
 import { mergedSource } from '../../read/merged-source.ts'
 import type { PartitionSource } from '../../read/partition-source.ts'
-import type { SelectedRecords } from './open.ts'
+import type { OpenedSelection } from './open.ts'
 
-export interface ReadOptions extends Omit<
+export interface RunReadOptions extends Omit<
   Parameters<typeof countSelectedRecords>[1],
   'yieldToEventLoop'
 > {
@@ -46,8 +46,8 @@ export interface OrderedPartitions {
 
 /** Prints or counts the records, and closes them. */
 export async function runRead(
-  records: SelectedRecords,
-  options: ReadOptions,
+  records: OpenedSelection,
+  options: RunReadOptions,
   output: ReadOutput,
 ): Promise<void> {
   try {
@@ -66,8 +66,8 @@ export async function runRead(
 }
 
 function inOrder(
-  { sources, changes }: SelectedRecords,
-  { isList, hasSeveralTopics, merge, selection }: ReadOptions,
+  { sources, changes }: OpenedSelection,
+  { isList, hasSeveralTopics, merge, selection }: RunReadOptions,
 ): OrderedPartitions {
   const follows = selection.follow === true
   // The layout must not depend on how many topics an expression finds.

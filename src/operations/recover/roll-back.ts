@@ -6,7 +6,7 @@
 import { join, resolve } from 'node:path'
 import { createRegisteredPartitions } from '../../kafka/internal-topics/placement/create-registered-partitions.ts'
 import { followPath } from '../../sources/locate/resolve-path.ts'
-import { holdsSegments, isFolder, describeJournal, rollBackAll } from '../../storage/index.ts'
+import { holdsSegments, isDirectory, describeJournal, rollBackAll } from '../../storage/index.ts'
 import type { RepairOptions } from '../repair/run-repair.ts'
 
 /**
@@ -20,8 +20,8 @@ export function rollBackAt(
   onNote: (text: string) => void,
 ): boolean {
   const { fs } = options
-  const dir = isFolder(fs, resolve(path)) ? followPath(fs, path).absolute : resolve(path)
-  const wasDir = isFolder(fs, dir)
+  const dir = isDirectory(fs, resolve(path)) ? followPath(fs, path).absolute : resolve(path)
+  const wasDir = isDirectory(fs, dir)
   const rolledBack = rollBackAll(fs, dir, options)
   for (const work of rolledBack) {
     if (work.kind === 'copy') createRegisteredPartitions(fs, work.dir, Object.keys(work.partitions))
@@ -30,6 +30,6 @@ export function rollBackAt(
   // The path is not a directory, which the recovery that follows will report.
   if (rolledBack.length === 0 && !wasDir) return true
   if (rolledBack.length === 0) onNote(`nothing in ${path} is unfinished`)
-  if (!isFolder(fs, dir)) return false
+  if (!isDirectory(fs, dir)) return false
   return ['.', ...fs.list(dir)].some((name) => holdsSegments(fs, join(dir, name)))
 }

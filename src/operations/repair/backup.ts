@@ -10,7 +10,7 @@ import {
   BackupFileSystem,
   backupDirIn,
   checkpointedName,
-  type CheckpointedOffsets,
+  type PreviousCheckpointOffsets,
   corruptionOf,
   type FileChange,
   type FileSystem,
@@ -116,7 +116,7 @@ function checkpointedBefore(
   fs: FileSystem,
   { dir }: RepairTarget,
   changes: readonly FileChange[],
-): CheckpointedOffsets {
+): PreviousCheckpointOffsets {
   const name = checkpointedName(basename(dir))
   const paths = changes
     .map(({ path }) => path)

@@ -60,16 +60,16 @@ export function judgePlan(
   { loaded, isWanted, names, logStartOffset, logStartOffsetBefore, takesKept }: Removal,
   losses: WriterLosses | undefined,
 ): TrialResult & { readonly unrequested: UnrequestedLosses } {
-  const heldBelow = loaded && snapshotCoveredOffset(trial.fs, dir)
+  const snapshotEndOffset = loaded && snapshotCoveredOffset(trial.fs, dir)
   const isCutWanted = loaded === undefined || isWanted === true
   // A log start that moves exactly to the end of a loss has passed it only if it also passed intact
   // offsets on the way.
   const isPassed = ({ from, to }: Absence): boolean =>
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
   const needsConsent = (each: Absence): boolean =>
-    !isPassed(each) && each.to > (heldBelow ?? 0n) && names?.(each) !== true
+    !isPassed(each) && each.to > (snapshotEndOffset ?? 0n) && names?.(each) !== true
   const { logs, plannedLosses } = trial.judge({
-    snapshotEndOffset: heldBelow,
+    snapshotEndOffset,
     isCutWanted,
     lostOffsets: ([log]) => [
       { dir, lost: loaded && losses?.needingConsent(isCutWanted ? undefined : log, needsConsent) },

@@ -9,7 +9,7 @@ import {
   type LoadFinding,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
-  type LostOffsets,
+  type ProvenLostOffsets,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import type { NodeLayout } from '../../kafka/internal-topics/placement/node-layout.ts'
@@ -97,7 +97,7 @@ export interface RepairResult {
    * The offsets that were already lost, and whose loss the repair accepts. It is absent if there
    * are none.
    */
-  readonly lost?: readonly LostOffsets[]
+  readonly lost?: readonly ProvenLostOffsets[]
   /**
    * Present if the partition is in a mirror, and the configs of the mirrored cluster remove records
    * that the mirror is meant to keep.

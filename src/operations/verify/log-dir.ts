@@ -13,7 +13,7 @@ import {
   hasLiveWriter,
   isBlankCheckpoint,
   isLogDir,
-  isFolder,
+  isDirectory,
   isLivePartitionDir,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
@@ -293,7 +293,7 @@ export class LogDirCheck implements PlacedLogDir {
     const names: string[] = []
     for (const name of this.#fileSystem.list(this.dir)) {
       const path = join(this.dir, name)
-      if (!isFolder(this.#fileSystem, path)) {
+      if (!isDirectory(this.#fileSystem, path)) {
         if (this.#fileSystem.stat(path)?.isSymbolicLink === true) {
           this.#reporter.report('N5-not-followed', { file: path }, 'it is a symbolic link')
         }

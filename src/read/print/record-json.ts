@@ -1,5 +1,5 @@
 import {
-  type DecodedRecord,
+  type DecodedInternalRecord,
   decodeInternalRecord,
 } from '../../kafka/internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../kafka/internal-topics/internal-topics.ts'
@@ -169,7 +169,10 @@ function decodedJson(
 }
 
 /** Returns the JSON texts of {@link decodedJson} for a record that is already decoded. */
-export function internalRecordJson({ key, value }: Extract<DecodedRecord, { kind: 'record' }>): {
+export function internalRecordJson({
+  key,
+  value,
+}: Extract<DecodedInternalRecord, { kind: 'record' }>): {
   readonly key: string
   readonly value: string
 } {

@@ -9,7 +9,7 @@ import { LARGE_BYTES, textPieces } from '../../base/text/text-pieces.ts'
 import {
   decodeInternalRecord,
   type DecodedMessage,
-  type DecodedRecord,
+  type DecodedInternalRecord,
 } from '../../kafka/internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../kafka/internal-topics/internal-topics.ts'
 import type { Place } from '../../base/errors.ts'
@@ -223,7 +223,7 @@ function decodedText(
   return ` ${isFramed ? 'payload' : 'key'}: Error ${at} ${record.offset}, skipping. ${reason}`
 }
 
-type Undecoded = Exclude<DecodedRecord, { kind: 'record' }>
+type Undecoded = Exclude<DecodedInternalRecord, { kind: 'record' }>
 
 function framedFault(found: Undecoded): string {
   if (found.kind === 'unknown') {

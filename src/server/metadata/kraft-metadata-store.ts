@@ -103,10 +103,10 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
 const OWN_TRANSACTION = 'kafkats'
 
 /**
- * How a write is synced: `at once` blocks the calling thread, and `aside` syncs in a background
+ * How a write is synced: `at once` blocks the calling thread, and `background` syncs in another
  * thread while the caller's generator yields.
  */
-type SyncMode = 'at once' | 'aside'
+type SyncMode = 'at once' | 'background'
 
 /**
  * Keeps the metadata of a single-node cluster in a KRaft metadata log. A Kafka with the same node
@@ -278,7 +278,7 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   applyInSteps(changes: readonly MetadataChange[]): Steps<void> {
-    return this.#apply(changes, 'aside')
+    return this.#apply(changes, 'background')
   }
 
   *#apply(changes: readonly MetadataChange[], syncMode: SyncMode): Steps<void> {
@@ -506,7 +506,7 @@ export class KraftMetadataStore implements FallibleStore {
   *#sync(batch: Buffer, syncMode: SyncMode): Steps<void> {
     const { logPath, size } = this.#log.segments.at(-1) ?? assert.fail('a log has a segment')
     try {
-      if (syncMode === 'aside') yield* this.#log.flushInSteps()
+      if (syncMode === 'background') yield* this.#log.flushInSteps()
       else this.#log.flush()
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error

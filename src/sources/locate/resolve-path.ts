@@ -13,7 +13,7 @@ import {
   type FileSystem,
   inStoredCase,
   isLogDir,
-  isFolder,
+  isDirectory,
   isSegmentFile,
   LOG_SUFFIX,
   logFileName,
@@ -484,7 +484,7 @@ function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoErro
     return fs.list(dir)
   } catch (error) {
     if (error instanceof StorageIoError && isFailedRead(error)) return error
-    if (osErrorCode(error) !== 'ENOENT' && isFolder(fs, dir)) throw error
+    if (osErrorCode(error) !== 'ENOENT' && isDirectory(fs, dir)) throw error
     return []
   }
 }
@@ -497,7 +497,7 @@ function holdsFiles(fs: FileSystem, logDir: string, name: string): boolean {
   const dir = join(logDir, name)
   return (
     parsePartitionDir(name) !== undefined &&
-    isFolder(fs, dir) &&
+    isDirectory(fs, dir) &&
     mayHold(
       namesIn(fs, dir),
       (each) => isSegmentFile(fs, dir, each) || parseFileName(each) !== undefined,

@@ -9,7 +9,7 @@ import {
   endPositionOf,
   type FileSystem,
   logFileName,
-  type LostOffsets,
+  type ProvenLostOffsets,
   lowerEndCheckpoints,
   offsetIndexFileName,
   offsetOfFileName,
@@ -74,7 +74,7 @@ export class WriterLosses {
   needingConsent(
     tried: TriedLog | undefined,
     isAsked: (absence: Absence) => boolean = () => true,
-  ): LostOffsets[] {
+  ): ProvenLostOffsets[] {
     // Damage that no valid record follows is invisible in the batch headers, so only the trial's
     // truncations reveal it.
     const isCut = tried?.records === 0 && tried.cuts.length > 0
@@ -163,7 +163,7 @@ export function needsConsent(absence: Absence, expected: ExpectedLog): boolean {
   return !mayBeTail || wasSynced(expected, absence.from)
 }
 
-export function lostOffsetsOf(absence: Absence, displayPath: string): LostOffsets {
+export function lostOffsetsOf(absence: Absence, displayPath: string): ProvenLostOffsets {
   const { from, to } = absence
   return { firstOffset: from, lastOffset: to - 1n, message: absenceNote(absence, displayPath) }
 }

@@ -18,7 +18,7 @@ import {
 import {
   diskFileSystem,
   type FileSystem,
-  isFolder,
+  isDirectory,
   isLivePartitionDir,
   type LogOrigin,
   MountedFileSystem,
@@ -392,15 +392,13 @@ export class MountedPaths implements SourceMounts {
    */
   #bucketAt(path: string): Bucket {
     const absolute = resolve(path)
-    const isDirectory = isFolder(this.#stores.fs, absolute)
-    const location = this.#stores.locate(isDirectory ? absolute : dirname(absolute))
-    const bucket = new Bucket(location, this.#context, isDirectory ? '' : basename(absolute))
+    const isDir = isDirectory(this.#stores.fs, absolute)
+    const location = this.#stores.locate(isDir ? absolute : dirname(absolute))
+    const bucket = new Bucket(location, this.#context, isDir ? '' : basename(absolute))
     if (!bucket.isEmpty) return bucket
     bucket.refuseTables(path)
     throw new NotAPartitionError(
-      isDirectory
-        ? `${path} holds no objects of tiered storage`
-        : `${path}: no such directory or prefix`,
+      isDir ? `${path} holds no objects of tiered storage` : `${path}: no such directory or prefix`,
       {
         file: path,
         hint: "--remote takes the bucket or directory that Aiven's plug-in or Kafka's LocalTieredStorage uploads to",

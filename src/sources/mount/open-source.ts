@@ -31,7 +31,7 @@ import { findTerminalNoteOfLog } from '../scan/terminal-copy.ts'
 import { type Omission, Omissions } from '../omission.ts'
 
 /** The options of {@link openSource}. {@link MountOptions} describes those that concern mounts. */
-export interface OpenOptions
+export interface OpenSourceOptions
   extends
     SourceOptions,
     Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'skipsDamage' | 'runWalk'>,
@@ -59,7 +59,7 @@ export class OpenedSource extends Source {
 
   constructor(
     paths: readonly string[],
-    options: Omit<OpenOptions, 'runWalk'> = {},
+    options: Omit<OpenSourceOptions, 'runWalk'> = {},
     mounted?: MountedPaths,
   ) {
     super(mounted?.fileSystem() ?? options.disk ?? diskFileSystem, mounted?.paths ?? paths, options)
@@ -127,7 +127,7 @@ export class OpenedSource extends Source {
  */
 export async function openSource(
   typed: readonly string[],
-  options: OpenOptions,
+  options: OpenSourceOptions,
 ): Promise<OpenedSource> {
   const { remote, keyFiles = new Map<string, string>(), readsLittle = false } = options
   const paths = typed.map(inStoredCase)

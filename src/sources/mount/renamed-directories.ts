@@ -12,7 +12,7 @@ import {
   logDirOf,
   type FileSystem,
   isLogDir,
-  isFolder,
+  isDirectory,
   isLivePartitionDir,
   offsetOfFileName,
   parseFileName,
@@ -63,7 +63,7 @@ export async function mountRenamedDirectory(
   if (findCutSegment({ fs, dir }) !== undefined) return joined.add(dir, filesOfBackup(dir, context))
   const names = identifiableNamesIn(fs, dir)
   if (names === undefined) return undefined
-  const subdirs = names.filter((name) => bestEffort(() => isFolder(fs, join(dir, name))))
+  const subdirs = names.filter((name) => bestEffort(() => isDirectory(fs, join(dir, name))))
   const partitions = subdirs.filter(isLivePartitionDir)
   if (partitions.some((name) => identifiableNamesIn(fs, join(dir, name)) === undefined))
     return undefined
@@ -90,7 +90,7 @@ function filesOfBackup(
   { standalone, fileSystem }: DirectoryMountContext,
 ): readonly StandaloneFile[] {
   const fs = fileSystem()
-  const names = new Set(fs.list(dir).filter((name) => !isFolder(fs, join(dir, name))))
+  const names = new Set(fs.list(dir).filter((name) => !isDirectory(fs, join(dir, name))))
   return [...names].flatMap((name) => {
     const kafkaName = originalNameOf(name)
     const { stem, suffix } = splitKafkaFileName(kafkaName)
@@ -108,7 +108,7 @@ function filesOfBackup(
 function identifiableNamesIn(fs: FileSystem, dir: string): readonly string[] | undefined {
   // A directory that cannot be read is reported later, when the path is resolved.
   return bestEffort(() => {
-    if (!isFolder(fs, dir) || isLogDir(fs, dir) || isRepairBackup({ fs, dir })) return undefined
+    if (!isDirectory(fs, dir) || isLogDir(fs, dir) || isRepairBackup({ fs, dir })) return undefined
     if (isLivePartitionDir(basename(resolve(dir))) && logDirOf(fs, dir) !== undefined)
       return undefined
     const names = fs.list(dir)
@@ -139,7 +139,7 @@ async function filesOfLog(
     const log = await standalone.mountFound(path)
     // A mounted archive appears as a directory, and is later reported like any other skipped
     // directory.
-    if (log === undefined && !isFolder(context.fileSystem(), path)) leftOut.push(path)
+    if (log === undefined && !isDirectory(context.fileSystem(), path)) leftOut.push(path)
     else if (log !== undefined) {
       const partition = partitionPath(context.fileSystem(), resolve(dirname(log)), dirname(log))
       segments.push({ partition, segment: offsetOfFileName(basename(log)) ?? 0n })

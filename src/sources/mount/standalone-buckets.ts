@@ -6,7 +6,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import {
-  isFolder,
+  isDirectory,
   isLivePartitionDir,
   LEADER_EPOCH_CHECKPOINT_NAME,
   parsePartitionDir,
@@ -75,7 +75,7 @@ export class StandaloneBuckets {
     const { fs } = this.#stores
     const absolute = resolve(path)
     if (isOrdinary(absolute, fs)) return path
-    if (isFolder(fs, absolute))
+    if (isDirectory(fs, absolute))
       return this.#mountUploads(absolute) ? path : this.#mountDirectory(path)
     if (fs.exists(absolute)) return this.#mountObject(path)
     // The path does not exist, so it may name a virtual partition directory of a bucket, or a file
@@ -98,7 +98,7 @@ export class StandaloneBuckets {
 
   #mountPartition(dir: string, name: string): void {
     const { fs } = this.#stores
-    if (!isFolder(fs, dir) || isOrdinary(dir, fs)) return
+    if (!isDirectory(fs, dir) || isOrdinary(dir, fs)) return
     const bucket = this.#bucketAt(dir)
     if (!bucket.hasLogs && partitionNamed(bucket, name).length > 0) this.#mountBucket(dir, bucket)
   }

@@ -12,7 +12,7 @@ import {
   type FileSystem,
   holdsLog,
   isLogDir,
-  isFolder,
+  isDirectory,
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
@@ -75,14 +75,14 @@ export function isOrdinary(path: string, fs: FileSystem): boolean {
   const isOrdinaryFile = (): boolean =>
     fs.exists(absolute) && parseObjectName(basename(absolute))?.segmentId === undefined
   return (
-    bestEffort(() => (isFolder(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
+    bestEffort(() => (isDirectory(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
   )
 }
 
 /** Whether a directory outside of a log directory has no segment with Kafka's name, so that it may have renamed ones. */
 export function lacksSegments(path: string, fs: FileSystem): boolean {
   const lacks = (): boolean =>
-    isFolder(fs, path) &&
+    isDirectory(fs, path) &&
     !isLogDir(fs, path) &&
     logDirOf(fs, path) === undefined &&
     !holdsLog(fs, path)

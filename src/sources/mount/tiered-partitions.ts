@@ -13,7 +13,7 @@ import {
   checkpointedName,
   type FileSystem,
   isLogDir,
-  isFolder,
+  isDirectory,
   knownEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionDir,
@@ -73,7 +73,7 @@ export class TieredPartitions {
     )
       return undefined
     // A directory that cannot be listed gets no view, and its reader reports the failure.
-    const bases = isFolder(fs, dir) ? (bestEffort(() => segmentBases(fs, dir)) ?? []) : []
+    const bases = isDirectory(fs, dir) ? (bestEffort(() => segmentBases(fs, dir)) ?? []) : []
     const [firstBaseOffset] = bases
     if (firstBaseOffset === undefined) return undefined
     const topicId = topicIdIn(fs, dir)

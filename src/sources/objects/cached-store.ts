@@ -1,7 +1,7 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import { LOG_SUFFIX } from '../../storage/index.ts'
 import { ByteCache } from './byte-cache.ts'
-import { ObjectReader, type ReaderContext } from './object-reader.ts'
+import { ObjectReader, type ObjectReaderContext } from './object-reader.ts'
 import {
   EMPTY_LISTING,
   joinKey,
@@ -28,7 +28,7 @@ export interface Location {
  */
 export class CachedStore {
   readonly source: ObjectStore
-  readonly #context: ReaderContext
+  readonly #context: ObjectReaderContext
   readonly #listings = new Map<string, Listing>()
   readonly #requested = new Map<string, PendingResult<Listing>>()
   readonly #readers = new WeakMap<StoredObject, ObjectReader>()

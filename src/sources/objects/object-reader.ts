@@ -15,7 +15,7 @@ const STREAMING_FROM_BYTES = 2 * 1024 * 1024
 const WINDOWS_AHEAD = 2
 
 /** The state that all readers of one store share. */
-export interface ReaderContext {
+export interface ObjectReaderContext {
   readonly store: ObjectStore
   readonly cache: ByteCache
   /** Returns the reader of the object that is likely to be read after this one, if there is one. */
@@ -37,7 +37,7 @@ interface Range extends Cached {
  */
 export class ObjectReader implements Bytes {
   readonly size: number
-  readonly #context: ReaderContext
+  readonly #context: ObjectReaderContext
   readonly #object: StoredObject
   /** The ranges that are requested or cached. They do not overlap. */
   readonly #ranges = new Set<Range>()
@@ -47,7 +47,7 @@ export class ObjectReader implements Bytes {
    */
   #run = { start: 0, end: -1, windowBytes: BLOCK_BYTES }
 
-  constructor(context: ReaderContext, object: StoredObject) {
+  constructor(context: ObjectReaderContext, object: StoredObject) {
     this.#context = context
     this.#object = object
     this.size = object.size

@@ -8,7 +8,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import {
   deletableByTime,
   type FileSystem,
-  isFolder,
+  isDirectory,
   type Log,
   parsePartitionDir,
   timeIndexFileName,
@@ -82,7 +82,7 @@ function settingsOf(fs: FileSystem, dir: string): TopicSettings {
   const metadata = resolve(dir, '..', METADATA_DIR_NAME)
   let state: string
   try {
-    state = isFolder(fs, metadata) ? `${metadata}\n${fingerprint(fs, metadata)}` : ''
+    state = isDirectory(fs, metadata) ? `${metadata}\n${fingerprint(fs, metadata)}` : ''
   } catch (error) {
     throwIfMachineFailure(error)
     if (!(error instanceof StorageIoError)) throw error

@@ -239,7 +239,7 @@ function kindOf(stats: fs.Stats): string {
 
 function kindOfEntry(entry: fs.Dirent): EntryKind {
   if (entry.isFile()) return 'file'
-  return entry.isDirectory() ? 'folder' : 'other'
+  return entry.isDirectory() ? 'directory' : 'other'
 }
 
 function names(dir: string, enough: number | undefined): string[] {

@@ -202,7 +202,7 @@ export function entriesOf(fs: FileSystem, dir: string): DirEntries {
 }
 
 /** Whether there is a directory at the path, or a link to one. */
-export function isFolder(fs: FileSystem, path: string): boolean {
+export function isDirectory(fs: FileSystem, path: string): boolean {
   const stat = fs.stat(path)
   if (stat?.isSymbolicLink !== true) return stat?.isDirectory === true
   try {

@@ -269,7 +269,7 @@ export const REPLACED_TOPICS_DIR = 'topics-0.replaced-stray'
 export type DirSuffix = '-delete' | '-stray' | '-future'
 
 /** The parts of a partition directory's name. */
-export interface PartitionDir {
+export interface ParsedPartitionDir {
   readonly topic: string
   readonly partition: number
   /**
@@ -284,7 +284,7 @@ export interface PartitionDir {
  * Kafka would not take it for a partition. The topic may be shortened in a `-delete` or `-stray`
  * name, and is not validated: see {@link isValidTopicName}.
  */
-export function parsePartitionDir(name: string): PartitionDir | undefined {
+export function parsePartitionDir(name: string): ParsedPartitionDir | undefined {
   if (name === REPLACED_TOPICS_DIR) return undefined
   const suffix = /-(?:delete|stray|future)$/.exec(name)?.[0] as DirSuffix | undefined
   // A topic may be called "to-delete", but then its directory is "to-delete-0".

@@ -62,12 +62,13 @@ export function inheritPermissions(path: string, kind: 'file' | 'directory'): vo
  * directory, and must link no files into it.
  * @returns a function that turns inheritance on again
  */
-export function skipInheritance(holder: string): () => void {
+export function skipInheritance(unfinishedDir: string): () => void {
   ifAllowed(() => {
-    const isOwn = fs.statSync(holder).uid === process.getuid?.()
-    if (isOwn && modelFileIn(dirname(holder), holder) === undefined) withoutInheritance.add(holder)
+    const isOwn = fs.statSync(unfinishedDir).uid === process.getuid?.()
+    if (isOwn && modelFileIn(dirname(unfinishedDir), unfinishedDir) === undefined)
+      withoutInheritance.add(unfinishedDir)
   })
-  return () => withoutInheritance.delete(holder)
+  return () => withoutInheritance.delete(unfinishedDir)
 }
 
 /**

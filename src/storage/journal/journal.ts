@@ -27,7 +27,7 @@ import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { isPlainObject } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { originOf } from '../files/mounts.ts'
-import { isFolder } from '../files/file-operations.ts'
+import { isDirectory } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { parsePartitionDir, UNFINISHED_NAME } from '../files/names.ts'
 import { isLogDir } from '../locks/log-dir-state.ts'
@@ -74,7 +74,7 @@ export interface RollbackJournal {
 /** Returns the journals in the `kafkats-unfinished` of a directory, except those of this thread. */
 export function journalsIn(fs: FileSystem, dir: string): readonly RollbackJournal[] {
   const unfinishedDir = join(dir, UNFINISHED_NAME)
-  const names = ifIntact(() => (isFolder(fs, unfinishedDir) ? fs.list(unfinishedDir) : [])) ?? []
+  const names = ifIntact(() => (isDirectory(fs, unfinishedDir) ? fs.list(unfinishedDir) : [])) ?? []
   return names.flatMap((name): RollbackJournal[] => {
     const isAppend = APPEND_DIR.test(name)
     const path = join(unfinishedDir, name, isAppend ? APPEND_JOURNAL_NAME : '')
@@ -188,7 +188,7 @@ export function topicsOfJournal({ dir, partitions }: RollbackJournal): readonly 
 export function refuseUnfinishedLogDir(fs: FileSystem, displayPath: string): void {
   const dir = resolve(displayPath)
   refuseUnfinished(fs, displayPath, dir)
-  if (isFolder(fs, dir) && !isLogDir(fs, dir))
+  if (isDirectory(fs, dir) && !isLogDir(fs, dir))
     refuseUnfinishedAmong(fs, { dir, displayPath }, fs.list(dir))
 }
 

@@ -16,7 +16,7 @@ import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts
 import { isPlainObject } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from '../files/deferred-syncs.ts'
-import { isFolder, makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
+import { isDirectory, makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { tryChange } from '../files/io-errors.ts'
 import { refuseOtherCase } from '../files/letter-case.ts'
@@ -53,7 +53,7 @@ import {
  */
 export function requireEmpty(fs: FileSystem, dir: string): void {
   if (!fs.exists(dir)) return
-  const isDir = isFolder(fs, dir)
+  const isDir = isDirectory(fs, dir)
   const copies = journalsIn(fs, dir).filter(({ kind }) => kind === 'copy')
   const isLeft = (name: string): boolean =>
     isIgnoredEntry(name) || copies.some((copy) => isInJournal(copy, name))
@@ -232,7 +232,7 @@ export class NewPartitions {
     }
     for (const path of paths) {
       const copy = copies.find((each) => isInJournal(each, path))
-      if (copy === undefined || !isFolder(fs, path)) continue
+      if (copy === undefined || !isDirectory(fs, path)) continue
       if (!matchesJournal(fs, copy, path))
         throw rollBackRefusedError(fs, copy, `${path} has changed since`)
       this.#options.checkRemoval?.(path, 'name another destination')
@@ -292,7 +292,7 @@ export class NewPartitions {
     sources: readonly SourcePartition[],
     keepsGroup = false,
   ): string[] {
-    if (this.locksAll && !this.#isLocked) this.#lockHolders()
+    if (this.locksAll && !this.#isLocked) this.#lockUnfinishedDirs()
     this.#removeUnfinished()
     const staged = dirs.map((dir) => this.#makeEmpty(dir))
     const unfinishedDirs = [...new Set(staged.map((dir) => dirname(dir)))]
@@ -304,7 +304,7 @@ export class NewPartitions {
   }
 
   /** Locks each `kafkats-unfinished`. There is only one, unless partition directories exist already. */
-  #lockHolders(): void {
+  #lockUnfinishedDirs(): void {
     const fs = this.#fs
     for (const unfinishedDir of new Set(this.#staged.values().map((dir) => dirname(dir)))) {
       makeDurableDirectory(fs, unfinishedDir)

@@ -22,7 +22,7 @@ import {
   setCheckpointedOffsets,
 } from '../checkpoints/parsed-checkpoints.ts'
 import { readStoredStart } from '../checkpoints/stored-offsets.ts'
-import { isFolder } from '../files/file-operations.ts'
+import { isDirectory } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { unshare } from '../files/hard-links.ts'
 import {
@@ -83,7 +83,7 @@ export function rollBackAppend(
   const logDir = isLogDir(fs, journal.dir) ? journal.dir : logDirOf(fs, journal.dir)
   const lock = logDir === undefined ? undefined : lockLogDir(fs, logDir, options)
   try {
-    const present = ends.filter(({ dir }) => isFolder(fs, dir))
+    const present = ends.filter(({ dir }) => isDirectory(fs, dir))
     const isOwn = ownBatchTest(fs, join(dirname(journal.path), APPEND_BATCHES_NAME))
     for (const end of present) {
       refuseLiveWriter(fs, end.dir)
@@ -112,7 +112,7 @@ export function rollBackAppend(
 }
 
 export function refuseLiveWriter(fs: FileSystem, dir: string): void {
-  if (isFolder(fs, dir) && hasLiveWriter(fs, dir, undefined))
+  if (isDirectory(fs, dir) && hasLiveWriter(fs, dir, undefined))
     throw new PartitionLockedError(`another command is writing ${dir}`, { file: dir })
 }
 
@@ -288,7 +288,7 @@ export function removeAppendDir(
 }
 
 export function removeIfEmpty(fs: FileSystem, dir: string): void {
-  if (!isFolder(fs, dir) || fs.list(dir).length > 0) return
+  if (!isDirectory(fs, dir) || fs.list(dir).length > 0) return
   fs.removeDirectory(dir)
   fs.syncDirectory(dirname(dir))
 }

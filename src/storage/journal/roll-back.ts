@@ -5,7 +5,7 @@
  * storage/journal/roll-back-append.ts rolls back an append, and storage/journal/new-partitions.ts a copy.
  */
 import { dirname, join } from 'node:path'
-import { isFolder } from '../files/file-operations.ts'
+import { isDirectory } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { parsePartitionDir, UNFINISHED_NAME } from '../files/names.ts'
 import { removeTree } from '../files/remove-tree.ts'
@@ -65,7 +65,7 @@ export function rollBackAll(
   dir: string,
   options: LogDirSessionOptions,
 ): readonly RollbackJournal[] {
-  const names = isFolder(fs, dir) && !isLogDir(fs, dir) ? fs.list(dir) : []
+  const names = isDirectory(fs, dir) && !isLogDir(fs, dir) ? fs.list(dir) : []
   const found = [...journalsConcerning(fs, dir), ...journalsInPartitions(fs, dir, names)]
   const rolledBack: RollbackJournal[] = []
   for (const journal of found) {
@@ -96,7 +96,7 @@ export function rollBackCopy(
 
 function appendDirsIn(fs: FileSystem, dir: string): string[] {
   const unfinishedDir = join(dir, UNFINISHED_NAME)
-  const names = isFolder(fs, unfinishedDir) ? fs.list(unfinishedDir) : []
+  const names = isDirectory(fs, unfinishedDir) ? fs.list(unfinishedDir) : []
   return names.filter((name) => APPEND_DIR.test(name)).map((name) => join(unfinishedDir, name))
 }
 
@@ -133,7 +133,7 @@ function rollBackAndRemoveAppendDir(
 function removeLeftovers(fs: FileSystem, dir: string, options: LogDirSessionOptions): void {
   const unfinishedDir = join(dir, UNFINISHED_NAME)
   for (const appendDir of appendDirsIn(fs, dir)) rollBackAndRemoveAppendDir(fs, appendDir, options)
-  if (!isFolder(fs, unfinishedDir)) return
+  if (!isDirectory(fs, unfinishedDir)) return
   whileLocked(fs, dir, options, () => {
     const staged = fs.list(unfinishedDir).map((name) => join(unfinishedDir, name))
     for (const each of staged) refuseLiveWriter(fs, each)

@@ -19,7 +19,7 @@ export class ChangeRefused extends Error {
 }
 
 const ABSENT = 'absent'
-const DIR = 'folder'
+const DIR = 'directory'
 
 /**
  * Wraps a file system while its log directory is not locked yet. Reads are passed on, and every

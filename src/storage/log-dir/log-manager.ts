@@ -101,19 +101,19 @@ export class LogManager {
   #isClosed = false
   #closer: LogCloser | undefined
 
-  private constructor(root: string, options: PooledOptions, lock: LogDirLock | undefined) {
-    this.root = root
+  private constructor(logDir: string, options: PooledOptions, lock: LogDirLock | undefined) {
+    this.root = logDir
     // The cache of checked ranges takes memory, so only `#startup` keeps it, and drops it when all
     // logs are open.
     this.#options = { ...options, verifiedLogs: undefined }
     this.#fs = options.fs
     this.#lock = lock
-    this.#deleted = new DeletedDirs(this.#fs, root)
-    this.#startup = new StartupState(this.#fs, root, options)
+    this.#deleted = new DeletedDirs(this.#fs, logDir)
+    this.#startup = new StartupState(this.#fs, logDir, options)
     const cleaned =
       options.readOnly === true
         ? new Map<string, bigint>()
-        : readLogDirCheckpoint(this.#fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
+        : readLogDirCheckpoint(this.#fs, logDir, CLEANER_OFFSET_CHECKPOINT_NAME)
     this.#cleaner = new LogCleanerManager(
       cleaned,
       this.#logs,
@@ -124,7 +124,7 @@ export class LogManager {
     )
     this.#checkpoints = new Checkpoints({
       fs: this.#fs,
-      logDir: root,
+      logDir,
       logs: this.#logs,
       waiting: this.#waiting,
       offline: this.#offline,
@@ -132,7 +132,7 @@ export class LogManager {
       cleaner: this.#cleaner,
     })
     this.#opener = new LogOpener({
-      logDir: root,
+      logDir,
       fs: this.#fs,
       options: this.#options,
       logs: this.#logs,
@@ -190,12 +190,12 @@ export class LogManager {
    * @internal
    */
   static openBeforeLock(
-    root: string,
+    logDir: string,
     options: LogManagerOptions & { readonly fs: BeforeLockFileSystem },
     openedAtOnce = OPENED_AT_ONCE,
   ): LogManager | undefined {
     const { fs } = options
-    const path = resolve(root)
+    const path = resolve(logDir)
     if (!fs.exists(join(path, CLEAN_SHUTDOWN_NAME))) return undefined
     refuseUnfinishedLogDir(fs, path)
     const pool = pooledFileSystemOf(fs, path, options.maxOpenFiles)

@@ -1,14 +1,14 @@
 import { NotAPartitionError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { entriesOf, isFolder } from '../files/file-operations.ts'
-import { parsePartitionDir, type PartitionDir } from '../files/names.ts'
+import { entriesOf, isDirectory } from '../files/file-operations.ts'
+import { parsePartitionDir, type ParsedPartitionDir } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
 /** The topics whose directories the log manager skips, because they belong to the node itself. */
 const UNMANAGED_TOPICS: readonly string[] = ['__cluster_metadata']
 
 /** A partition directory of a log directory. */
-export interface ListedPartitionDir extends PartitionDir {
+export interface ListedPartitionDir extends ParsedPartitionDir {
   readonly name: string
   /**
    * The reason why the directory must stay offline, which is that it is a symbolic link. It is
@@ -35,11 +35,11 @@ export function* listPartitionDirs(
     const isLive = parsed.suffix === undefined
     const stat = kind === 'other' ? fs.stat(dir) : undefined
     const isLink = stat?.isSymbolicLink === true
-    const isRealDir = kind === 'folder' || stat?.isDirectory === true
+    const isRealDir = kind === 'directory' || stat?.isDirectory === true
     if (isLink && isLive && !followsLinks) {
       yield { name, ...parsed, refusal: linkError(dir) }
     } else if (
-      (isRealDir || (isLink && isLive && isFolder(fs, dir))) &&
+      (isRealDir || (isLink && isLive && isDirectory(fs, dir))) &&
       !(isLive && UNMANAGED_TOPICS.includes(parsed.topic))
     ) {
       yield { name, ...parsed, refusal: undefined }

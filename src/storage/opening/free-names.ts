@@ -6,7 +6,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
-import { isFolder } from '../files/file-operations.ts'
+import { isDirectory } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   isIgnoredInEmptyDir,
@@ -34,7 +34,7 @@ export interface NameRefusal {
 export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | undefined {
   const dir = resolve(path)
   const hint = 'give the directory of one partition, such as data/orders-0'
-  if (fs.exists(dir) && !isFolder(fs, dir)) return { reason: 'is not a directory', hint }
+  if (fs.exists(dir) && !isDirectory(fs, dir)) return { reason: 'is not a directory', hint }
   if (fs.exists(dir) && isLogDir(fs, dir)) return { reason: 'is a log directory', hint }
   if (holdsSegments(fs, dir)) return undefined
   const logDir = [dirname(dir), dirname(dirname(dir))].find((each) => isLogDir(fs, each))
@@ -60,7 +60,7 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
     )
   if (others.length === 0) return undefined
   const partition = others.find(
-    (name) => parsePartitionDir(name) !== undefined && isFolder(fs, resolve(dir, name)),
+    (name) => parsePartitionDir(name) !== undefined && isDirectory(fs, resolve(dir, name)),
   )
   if (partition !== undefined) return { reason: `holds partitions, such as ${partition}`, hint }
   return {

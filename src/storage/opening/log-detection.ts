@@ -11,7 +11,7 @@ import { basename, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { closeAfter } from '../../base/close-after.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import { isFolder } from '../files/file-operations.ts'
+import { isDirectory } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   isLogName,
@@ -53,7 +53,7 @@ function beginsWithBatch(fs: FileSystem, path: string): boolean {
 
 /** Whether a path is a directory with at least one {@link isSegmentFile}. */
 export function holdsSegments(fs: FileSystem, dir: string): boolean {
-  return isFolder(fs, dir) && fs.list(dir).some((name) => isSegmentFile(fs, dir, name))
+  return isDirectory(fs, dir) && fs.list(dir).some((name) => isSegmentFile(fs, dir, name))
 }
 
 /** Whether a directory has a segment with Kafka's name, even one that is being replaced or deleted. */
@@ -74,7 +74,7 @@ export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
  * not only a place to which segments were copied.
  */
 export function isConfirmedLogWithSegments(fs: FileSystem, dir: string): boolean {
-  return isFolder(fs, dir) && isConfirmedLog(fs, dir) && holdsSegments(fs, dir)
+  return isDirectory(fs, dir) && isConfirmedLog(fs, dir) && holdsSegments(fs, dir)
 }
 
 /**

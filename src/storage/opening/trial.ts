@@ -19,7 +19,7 @@ import { type LostRecords, lostRecords } from './lost-records.ts'
 import { type LoadedLog, type LoadFinding, Permit } from './permit.ts'
 
 /** Offsets that a log is proven to have had, and now lacks. Both ends are included. */
-export interface LostOffsets {
+export interface ProvenLostOffsets {
   readonly firstOffset: bigint
   readonly lastOffset: bigint
   /** A sentence that names the offsets, and says what proves their loss. */
@@ -41,7 +41,7 @@ export interface PlannedLoss {
    * The offsets that are lost already. Writing removes their proof, and gives those at the log end
    * to new records.
    */
-  readonly lost?: readonly LostOffsets[] | undefined
+  readonly lost?: readonly ProvenLostOffsets[] | undefined
   /**
    * Whether the log is a mirror's, and the configs of the mirrored cluster would remove records
    * that the mirror keeps.
@@ -59,7 +59,7 @@ export interface TriedLog extends LostRecords {
   readonly cuts: readonly LoadFinding[]
   readonly damagedEnd: DamagedEnd | undefined
   /** The offsets of a last batch that is cut although its checksum is right. */
-  readonly lost: readonly LostOffsets[]
+  readonly lost: readonly ProvenLostOffsets[]
 }
 
 /** The facts that a writer knows of its logs, and that the loader cannot see. */

@@ -63,14 +63,14 @@ export interface BackupManifest {
   /** Set if the partition directory did not exist before the command. */
   readonly createdDirectory?: true | undefined
   readonly files: readonly BackupEntry[]
-  readonly checkpoints?: CheckpointedOffsets | undefined
+  readonly checkpoints?: PreviousCheckpointOffsets | undefined
 }
 
 /**
  * The partition's previous offsets in those checkpoints of the log directory that the command
  * changes, by file name. Null means that the file had no line for it.
  */
-export type CheckpointedOffsets = Readonly<Record<string, string | null>>
+export type PreviousCheckpointOffsets = Readonly<Record<string, string | null>>
 
 export interface BackupEntry {
   /** The file's name in the partition directory. */
@@ -106,7 +106,7 @@ export interface BackupOptions {
   /** The time of the backup, in milliseconds since 1970. */
   readonly now: bigint
   readonly createdDirectory?: true | undefined
-  readonly checkpoints?: CheckpointedOffsets | undefined
+  readonly checkpoints?: PreviousCheckpointOffsets | undefined
   readonly logStartOffset?: bigint | undefined
 }
 

@@ -18,7 +18,7 @@ import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { type ConsentHint, permitFor } from '../opening/consent.ts'
 import type { EndCheck } from '../opening/damaged-end.ts'
-import { type LostOffsets, Trial, type TriedLog } from '../opening/trial.ts'
+import { type ProvenLostOffsets, Trial, type TriedLog } from '../opening/trial.ts'
 import type { FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { hiddenRecordsError } from '../opening/hidden-records.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -52,7 +52,7 @@ export interface KnownLosses {
    * Returns the lost offsets that the user must agree to give up.
    * @param tried the log as the trial has left it, or undefined if the directory does not exist
    */
-  needingConsent(tried: TriedLog | undefined): readonly LostOffsets[]
+  needingConsent(tried: TriedLog | undefined): readonly ProvenLostOffsets[]
   /**
    * Removes the files that prove the loss. It is called when the log is locked, right before it is
    * loaded.

@@ -12,7 +12,7 @@ const OF_BYTES = ['write', 'writev', 'truncate'] as const
 export function watchDisk(
   dir: string,
   onChange: (operation: string) => void,
-  { withFolders: withDirs = false } = {},
+  { withDirs = false } = {},
 ): void {
   const original = { ...diskFileSystem }
   let isLooking = false

@@ -1,7 +1,7 @@
 /** Parses the URLs of `--schema-registry`, and finds the login for each of them. */
 import { basicAuthorization } from '../../../kafka/client/http-request.ts'
 import { readConfigFile } from '../../../kafka/client/config-file.ts'
-import { ConfigValues } from '../../../kafka/client/config-values.ts'
+import { ClientConfigValues } from '../../../kafka/client/config-values.ts'
 import { InvalidArgumentError, InvalidConfigError } from '../../../base/errors.ts'
 
 /**
@@ -39,7 +39,7 @@ export function registryServersOf(urls: string, loginFile?: string): RegistrySer
  * Confluent's clients accept both property names.
  */
 function authorizationIn(file: string): string | undefined {
-  const { get } = new ConfigValues(readConfigFile(file))
+  const { get } = new ClientConfigValues(readConfigFile(file))
   const login = get('basic.auth.user.info') ?? get('schema.registry.basic.auth.user.info')
   if (login === undefined) return undefined
   const [, user, password = ''] = /^([^:]*):(.*)$/s.exec(login) ?? []

@@ -1,6 +1,6 @@
 import { InvalidConfigError, type KafkatsError } from '../../../base/errors.ts'
 import { awsSettings } from '../../../base/aws-settings.ts'
-import type { ConfigValues } from '../config-values.ts'
+import type { ClientConfigValues } from '../config-values.ts'
 import type { IamLogin } from '../credentials.ts'
 import { LoginDeferredError, refusal } from '../refusal.ts'
 import { identityName, identityOf } from './identity.ts'
@@ -23,8 +23,8 @@ const HANDLER_OF_AWS = /\bmsk\.auth\.iam\.IAM(Client|OAuthBearerLogin)CallbackHa
  */
 export async function iamLoginOf(
   mechanism: IamLogin['mechanism'],
-  { get }: ConfigValues,
-  options: ConfigValues,
+  { get }: ClientConfigValues,
+  options: ClientConfigValues,
   onNote: (text: string) => void = () => undefined,
 ): Promise<IamLogin> {
   for (const setting of HANDLERS) {

@@ -3,7 +3,7 @@
  * environment.
  */
 import { InvalidConfigError } from '../../../base/errors.ts'
-import type { ConfigValues } from '../config-values.ts'
+import type { ClientConfigValues } from '../config-values.ts'
 
 /**
  * The default name of a role's session, as in AWS's library. It is part of the principal, so a
@@ -50,7 +50,7 @@ export interface AwsIdentity {
  * aws-msk-iam-auth: internals/MSKCredentialProvider.java
  * @throws InvalidConfigError
  */
-export function identityOf(options: ConfigValues): AwsIdentity {
+export function identityOf(options: ClientConfigValues): AwsIdentity {
   const unknown = options.names().find((name) => /^aws/i.test(name) && !KNOWN.test(name))
   if (unknown !== undefined) {
     throw invalid(
@@ -90,7 +90,7 @@ export function identityName({ profile, role }: AwsIdentity): string {
   return profile === undefined ? 'the default AWS identity' : `the AWS profile ${profile}`
 }
 
-function roleOf(options: ConfigValues): AwsRole | undefined {
+function roleOf(options: ClientConfigValues): AwsRole | undefined {
   const arn = nameIn(options, 'awsRoleArn')
   if (arn === undefined) return undefined
   return {
@@ -101,7 +101,7 @@ function roleOf(options: ConfigValues): AwsRole | undefined {
   }
 }
 
-function keysOf(options: ConfigValues): AwsKeys | undefined {
+function keysOf(options: ClientConfigValues): AwsKeys | undefined {
   const accessKeyId = nameIn(options, 'awsRoleAccessKeyId')
   const secretAccessKey = options.get('awsRoleSecretAccessKey')
   const sessionToken = options.get('awsRoleSessionToken')
@@ -115,7 +115,7 @@ function keysOf(options: ConfigValues): AwsKeys | undefined {
  * Returns an option's value, and throws if it is empty. A template leaves an empty value for an
  * unset variable, which must not select the default credentials.
  */
-function nameIn(options: ConfigValues, option: string): string | undefined {
+function nameIn(options: ClientConfigValues, option: string): string | undefined {
   const name = options.exact(option)?.trim()
   if (name === '') throw invalid(`${option} is empty`)
   return name

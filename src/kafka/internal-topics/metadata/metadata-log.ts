@@ -86,7 +86,7 @@ export interface MetadataLog {
   readonly newerRecords: NewerRecords
 }
 
-interface ReadOptions {
+interface MetadataReadOptions {
   /** Whether to ignore a `quorum-state` that cannot be read. Only a writer needs its epoch. */
   readonly withoutQuorumState?: boolean
   /** The base offset of the first segment to leave out. All later segments are left out too. */
@@ -103,7 +103,7 @@ interface ReadOptions {
 export function readMetadataLog(
   fs: FileSystem,
   logDir: string,
-  options: ReadOptions = {},
+  options: MetadataReadOptions = {},
 ): MetadataLog | undefined {
   return runToCompletion(readMetadataLogInSteps(fs, logDir, options))
 }
@@ -112,7 +112,7 @@ export function readMetadataLog(
 export function* readMetadataLogInSteps(
   fs: FileSystem,
   logDir: string,
-  options: ReadOptions = {},
+  options: MetadataReadOptions = {},
 ): Steps<MetadataLog | undefined> {
   const dir = join(logDir, options.dirName ?? METADATA_DIR_NAME)
   if (fs.stat(dir)?.isDirectory !== true) return undefined

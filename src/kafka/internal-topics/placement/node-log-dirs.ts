@@ -6,7 +6,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { bestEffort, ifIntact } from '../../../base/machine-failure.ts'
 import {
   type FileSystem,
-  isFolder,
+  isDirectory,
   META_PROPERTIES_NAME,
   type MetaProperties,
   parsePartitionDir,
@@ -44,7 +44,7 @@ export function partitionDirsIn(fs: FileSystem, logDir: string): string[] {
   return Array.from(kinds?.keys() ?? fs.list(logDir)).filter(
     (name) =>
       parsePartitionDir(name) !== undefined &&
-      (kinds?.get(name) === 'folder' || isFolder(fs, join(logDir, name))),
+      (kinds?.get(name) === 'directory' || isDirectory(fs, join(logDir, name))),
   )
 }
 

@@ -12,7 +12,7 @@ import {
   hasWriterFiles,
   holdsSegments,
   isLogDir,
-  isFolder,
+  isDirectory,
   isConfirmedLogWithSegments,
   isNamedPartition,
   isValidTopicName,
@@ -61,7 +61,7 @@ export function refuseTopicInLog(logDir: string, topic: string): void {
   const fs = diskFileSystem
   let dir = resolve(logDir)
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
-  if (!isFolder(fs, dir) || isLogDir(fs, dir)) return
+  if (!isDirectory(fs, dir) || isLogDir(fs, dir)) return
   const isPartition = isPartitionName(dir) && isNamedPartition(fs, dir)
   // A user may be allowed to write to a directory but not to list it. A directory that cannot be
   // listed is not assumed to be a log.

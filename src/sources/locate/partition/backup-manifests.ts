@@ -14,10 +14,10 @@ import {
   type BackupEntry,
   type BackupManifest,
   backupsElsewhere,
-  type CheckpointedOffsets,
+  type PreviousCheckpointOffsets,
   compareBackups,
   type FileSystem,
-  isFolder,
+  isDirectory,
   LOG_DIR_CHECKPOINTS,
 } from '../../../storage/index.ts'
 
@@ -44,7 +44,7 @@ export function backupDirsOf(
   return [
     ...backupDirsIn(fs, dir).map((path) => ({ path, isInside: true })),
     ...backupsElsewhere(fs, dir).map((path) => ({ path, isInside: false })),
-  ].filter(({ path }) => isFolder(fs, path))
+  ].filter(({ path }) => isDirectory(fs, path))
 }
 
 /** Returns the backups of a partition that have not been restored, wherever they are. */
@@ -165,7 +165,7 @@ function isManifest(manifest: Partial<BackupManifest> | null): manifest is Backu
   )
 }
 
-function isCheckpointedOffsets(checkpoints: CheckpointedOffsets): boolean {
+function isCheckpointedOffsets(checkpoints: PreviousCheckpointOffsets): boolean {
   return Object.entries(checkpoints).every(
     ([file, offset]) =>
       LOG_DIR_CHECKPOINTS.some((name) => name === file) &&

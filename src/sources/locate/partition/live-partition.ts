@@ -15,7 +15,7 @@ import {
 } from '../../../kafka/internal-topics/placement/node-log-dirs.ts'
 import {
   type FileSystem,
-  isFolder,
+  isDirectory,
   logFileName,
   offsetOfFileName,
   osErrorCode,
@@ -386,7 +386,7 @@ function listedElsewhere(partition: PartitionPath): ListedPartition | undefined 
   const own = logDirectoryAt(fs, logDir)
   for (const displayPath of [...namedPaths, ...(node?.nearbyDirectories ?? [])]) {
     const dir = resolve(displayPath, name)
-    if (dir === partition.dir || !isFolder(fs, dir)) continue
+    if (dir === partition.dir || !isDirectory(fs, dir)) continue
     const other = logDirectoryAt(fs, resolve(displayPath))
     if (!areDisksOfOneNode(own, other)) continue
     const moved = partitionPath(fs, dir, join(displayPath, name), undefined, { namedPaths })

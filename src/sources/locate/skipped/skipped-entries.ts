@@ -10,7 +10,7 @@ import {
   BACKUP_MANIFEST_NAME,
   type FileSystem,
   isLogDir,
-  isFolder,
+  isDirectory,
   isIgnoredInEmptyDir,
   isLivePartitionDir,
   isLogName,
@@ -151,7 +151,7 @@ export class SkippedEntrySearch {
    */
   addContainer(dir: string): void {
     const path = resolve(dir)
-    if (this.#above.has(path) && !this.#taken.has(path) && isFolder(this.#fs, path))
+    if (this.#above.has(path) && !this.#taken.has(path) && isDirectory(this.#fs, path))
       this.addDir(dir)
   }
 
