@@ -123,6 +123,6 @@ function releaseOf<R extends Release>(text: string, known: readonly R[]): R {
   const found = known.find((release) => text === release || text.startsWith(`${release}.`))
   if (found !== undefined) return found
   throw new InvalidArgumentError(`the rules of Kafka ${text} are not known`, {
-    hint: `known are ${known.join(', ')}`,
+    hint: `supported versions: ${known.join(', ')}`,
   })
 }

@@ -113,7 +113,7 @@ it('a version is a release, with or without its last number', async () => {
   const dir = join(copyFixture('crash'), 'ledger-0')
   const { exitStatus, stderr } = await runCommand(Recover, [dir, '--kafka-version', '5.0'])
   expect(exitStatus).toBe(2)
-  expect(stderr).toContain('known are 4.1, 4.2, 4.3, 4.4')
+  expect(stderr).toContain('supported versions: 4.1, 4.2, 4.3, 4.4')
 })
 
 describe('dump --format kafka prints the lines of a release', () => {
