@@ -93,8 +93,8 @@ test.each(Object.entries(READERS))(
   async (reader, read) => {
     const row = Object.keys(READERS).indexOf(reader)
     const intact = closedLog()
-    const root = temporaryDir()
-    const dir = join(root, 'copy/t-0')
+    const logDir = temporaryDir()
+    const dir = join(logDir, 'copy/t-0')
     const wrong: string[] = []
     let errorCount = 0
     for (const name of readdirSync(intact)) {

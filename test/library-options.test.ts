@@ -55,10 +55,10 @@ async function readerIn(dir: string): Promise<Log> {
 /** A function of `kafkats/operations` on the log directory of a broker. */
 function operation(name: keyof typeof operations): EntryPoint['prepare'] {
   return (dir) => {
-    const root = join(dir, 'root')
-    cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
+    const logDir = join(dir, 'root')
+    cpSync(join(FIXTURES, 'broker-4.1.0'), logDir, { recursive: true })
     return (options) => {
-      const result = operations[name](root, options)
+      const result = operations[name](logDir, options)
       return 'next' in result ? result.next().finally(() => result.return()) : result
     }
   }

@@ -78,8 +78,8 @@ test('a command reports our error whichever read fails together with the next cl
 
 test('a dry run that fails, and cannot close the files it holds, rejects with our error', async () => {
   needLinux()
-  const root = join(busyBroker(false), 'd1')
-  const lock = fs.openSync(join(root, '.lock'), 'w')
+  const logDir = join(busyBroker(false), 'd1')
+  const lock = fs.openSync(join(logDir, '.lock'), 'w')
   expect(tryPosixLock(lock)).toBe('acquired')
   const stop = new AbortController()
   failAfter('closeSync', (fd) => fd !== lock && stop.signal.aborted)
@@ -88,6 +88,6 @@ test('a dry run that fails, and cannot close the files it holds, rejects with ou
     stop.abort()
     throw stop.signal.reason
   }
-  const planned = recover(join(root, PARTITION), { dryRun: true, signal: stop.signal, onNote })
+  const planned = recover(join(logDir, PARTITION), { dryRun: true, signal: stop.signal, onNote })
   await expect(planned).rejects.toThrow(StorageIoError)
 })

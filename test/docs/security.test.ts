@@ -98,14 +98,14 @@ it('each sentence has a test', () => {
 })
 
 it('no command that looks at a log changes a file', async () => {
-  const root = copyFixture('broker-4.1.0')
-  const before = dirState(dirname(root))
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(dirname(logDir))
   const lines = [
-    ...lookingLines(join(root, 'keyed-0'), join(root, 'keyed-1')),
-    ...lookingLogDirLines(root),
+    ...lookingLines(join(logDir, 'keyed-0'), join(logDir, 'keyed-1')),
+    ...lookingLogDirLines(logDir),
   ]
   for (const words of lines) await runLine(words.map(shellQuoted).join(' '))
-  expect(dirState(dirname(root))).toEqual(before)
+  expect(dirState(dirname(logDir))).toEqual(before)
 })
 
 it.each([
@@ -117,18 +117,18 @@ it.each([
   'reindex DIR',
   'recover DIR',
 ])('%s changes nothing but its partition and the files of the log directory', async (line) => {
-  const root = copyFixture('broker-4.1.0')
-  const before = dirState(dirname(root))
+  const logDir = copyFixture('broker-4.1.0')
+  const before = dirState(dirname(logDir))
   const { exitStatus, output } = await runLine(
-    line.replace('DIR', shellQuoted(join(root, 'orders-none-0'))),
+    line.replace('DIR', shellQuoted(join(logDir, 'orders-none-0'))),
   )
   expect(exitStatus, output).toBe(0)
-  const after = dirState(dirname(root))
+  const after = dirState(dirname(logDir))
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
     (name) => before.get(name) !== after.get(name),
   )
   const allowed = /^$|^[/\\](orders-none-0.*|[\w-]+-checkpoint|\.lock|\.kafka_cleanshutdown)$/
-  expect(changed.filter((name) => !allowed.test(name.replace(basename(root), '')))).toEqual([])
+  expect(changed.filter((name) => !allowed.test(name.replace(basename(logDir), '')))).toEqual([])
 })
 
 it('a template prints raw bytes', async () => {

@@ -147,9 +147,9 @@ describe('pyarrow, pandas and DuckDB read typed columns', () => {
   test('of Protobuf', async () => {
     const schema = join(temporaryDir(), 'order.proto')
     writeFileSync(schema, PROTO)
-    const { root: logDir } = protobuf.parse(PROTO, { keepCase: true })
-    logDir.addJSON(protobuf.common.get('google/protobuf/timestamp.proto')?.nested ?? {})
-    const order = logDir.lookupType('Order').encode({
+    const { root } = protobuf.parse(PROTO, { keepCase: true })
+    root.addJSON(protobuf.common.get('google/protobuf/timestamp.proto')?.nested ?? {})
+    const order = root.lookupType('Order').encode({
       id: 7,
       quantity: -3,
       price: 9.5,

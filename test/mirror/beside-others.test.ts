@@ -33,7 +33,7 @@ async function mirrored(keepMs: number) {
     how === 'purged'
       ? live.purge('3')
       : (await adminOf(live.bootstrap)).deleteTopics({ topics: ['t'] })
-  return { live, root: logDir, lose }
+  return { live, logDir, lose }
 }
 
 async function interruptRestore(
@@ -57,7 +57,7 @@ describe('a restore', () => {
   ] as const)(
     'of a %s topic, kept for %d, continues after a failed %s',
     async (how, keepMs, api) => {
-      const { live, root: logDir, lose } = await mirrored(keepMs)
+      const { live, logDir, lose } = await mirrored(keepMs)
       await lose(how)
       await interruptRestore(live, logDir, api)
       await expect(once(live.broker, logDir)).rejects.toThrow('until the restore has finished')
@@ -78,7 +78,7 @@ describe('a restore', () => {
   )
 
   it.each(['deleted', 'purged'])('of a %s topic works while the mirror runs', async (how) => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     const stop = new AbortController()
     const notes: string[] = []
     const running = once(live.broker, logDir, {
@@ -100,7 +100,7 @@ describe('a restore', () => {
   })
 
   it('into another cluster delays deletions, and no new records', async () => {
-    const { live, root: logDir } = await mirrored(0)
+    const { live, logDir } = await mirrored(0)
     const other = await newTarget(SMALL)
     await interruptRestore(other, logDir, 'Produce')
     await put(live.bootstrap, ['d'])
@@ -115,7 +115,7 @@ describe('a restore', () => {
   })
 
   it('holds nothing if it was refused, or has died before its first write', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     const wider = await newTarget({ topics: { t: { partitions: 2 } } })
     expect([(await wider.restore(logDir)).exitStatus, holdsIn(logDir)]).toEqual([2, []])
     await lose('deleted')
@@ -127,7 +127,7 @@ describe('a restore', () => {
   })
 
   it('that cannot continue is ended by one with --rename', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
     await interruptRestore(live, logDir, 'Produce')
     await put(live.bootstrap, ['other'])
@@ -138,7 +138,7 @@ describe('a restore', () => {
   })
 
   it('that was abandoned holds the mirror for a week', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
     await interruptRestore(live, logDir, 'Produce')
     const after = (days: number, elsewhere = {}) => {
@@ -158,7 +158,7 @@ describe('a restore', () => {
   })
 
   it('fills the original topic again and again, and leaves a plain mirror as it was', async () => {
-    const { live, root: logDir } = await mirrored(0)
+    const { live, logDir } = await mirrored(0)
     const before = dirBytes(logDir)
     for (const end of [3n, 6n]) {
       await live.commit('g', end)
@@ -169,7 +169,7 @@ describe('a restore', () => {
   })
 
   it('works from a mirror that it cannot write to', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
     const open = diskFileSystem.open.bind(diskFileSystem)
     const spy = vi.spyOn(diskFileSystem, 'open').mockImplementation((path, mode) => {
@@ -184,7 +184,7 @@ describe('a restore', () => {
   })
 
   it('that has left no hold is continued by the command in a note', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     await lose('deleted')
     await interruptRestore(live, logDir, 'Produce')
     for (const name of holdsIn(logDir)) rmSync(join(logDir, name))
@@ -195,7 +195,7 @@ describe('a restore', () => {
   })
 
   it('whose records were deleted again leaves the copy in place', async () => {
-    const { live, root: logDir, lose } = await mirrored(Infinity)
+    const { live, logDir, lose } = await mirrored(Infinity)
     await lose('purged')
     await live.restore(logDir)
     await live.purge('6')
@@ -205,7 +205,7 @@ describe('a restore', () => {
 })
 
 it('a broker deletes nothing that a mirror keeps', async () => {
-  const { root: logDir } = await mirrored(Infinity)
+  const { logDir } = await mirrored(Infinity)
   const copy = temporaryDir()
   cpSync(logDir, copy, { recursive: true })
   rmSync(join(copy, 'kafkats-mirror.json'))
@@ -260,7 +260,7 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
 })
 
 it('a served mirror lets clients delete what they add, and applies no default retention to it', async () => {
-  const { root: logDir } = await mirrored(Infinity)
+  const { logDir } = await mirrored(Infinity)
   const kept = await newTarget({
     dir: logDir,
     brokerConfig: {
@@ -286,7 +286,7 @@ it('a served mirror lets clients delete what they add, and applies no default re
 })
 
 it('a second mirror is told of the first, and of a broker only if one serves the directory', async () => {
-  const { live, root: logDir } = await mirrored(0)
+  const { live, logDir } = await mirrored(0)
   const stop = new AbortController()
   const running = once(live.broker, logDir, { once: false, signal: stop.signal })
   await expect.poll(() => readdirSync(logDir)).toContain('.lock')

@@ -16,7 +16,7 @@ async function mirrored() {
   const live = await newTarget({ dir, topics: { t: { partitions: 2 } } })
   await live.broker.seed('t', ROWS)
   await live.commit('g', 1n)
-  return { dir, live, root: (await once(live.broker, temporaryDir())).root }
+  return { dir, live, logDir: (await once(live.broker, temporaryDir())).root }
 }
 
 /** Runs the command of the notes twice, and returns what it has restored. */
@@ -31,7 +31,7 @@ async function follow(notes: string, target: Target) {
 }
 
 it('gives the command that restores a partition which the cluster has lost', async () => {
-  const { dir, live, root: logDir } = await mirrored()
+  const { dir, live, logDir } = await mirrored()
   await live.broker.close()
   for (const name of ['t-1', 'recovery-point-offset-checkpoint', 'replication-offset-checkpoint'])
     rmSync(join(dir, name), { recursive: true })
@@ -42,7 +42,7 @@ it('gives the command that restores a partition which the cluster has lost', asy
 })
 
 it('gives one command for all partitions of a topic that was created again', async () => {
-  const { live, root: logDir } = await mirrored()
+  const { live, logDir } = await mirrored()
   const admin = await adminOf(live.bootstrap)
   await admin.deleteTopics({ topics: ['t'] })
   await admin.createTopics({ topics: [{ topic: 't' }] })

@@ -27,14 +27,14 @@ const CONFIGS = new Map([['retention.ms', '-1']])
 const onDay = (day: number): { now: () => number } => ({ now: () => day * DAY_MS })
 
 /** A mirror of offsets 0 to 5, with a group at offset 4. */
-async function mirrored(keepMs = 0): Promise<{ broker: Broker; root: string }> {
+async function mirrored(keepMs = 0): Promise<{ broker: Broker; logDir: string }> {
   const broker = await source()
   broker.services.topics.create('orders', 1, CONFIGS)
   produce(broker, 'orders', 2)
   await commit(broker, 'billing', 4n)
   const logDir = temporaryDir()
   await once(broker, logDir, { keepMs, ...onDay(0) })
-  return { broker, root: logDir }
+  return { broker, logDir }
 }
 
 function deleteRecords({ services: { replicas } }: Broker, offset: bigint): void {
@@ -72,7 +72,7 @@ async function expectIntact(path: string): Promise<void> {
 
 describe('--keep 0', () => {
   it.each([6n, 8n])('says what it removes after a purge up to offset %d', async (offset) => {
-    const { broker, root: logDir } = await mirrored()
+    const { broker, logDir } = await mirrored()
     produce(broker, 'orders', 1)
     deleteRecords(broker, offset)
     await deleteGroup(broker)
@@ -84,7 +84,7 @@ describe('--keep 0', () => {
   })
 
   it('points readers to the strays', async () => {
-    const { broker, root: logDir } = await mirrored()
+    const { broker, logDir } = await mirrored()
     recreate(broker)
     await once(broker, logDir)
     expect((await runCommand(Read, [logDir, '--topic', 'orders'])).stderr).toContain(
@@ -97,7 +97,7 @@ describe('--keep 0', () => {
 
 describe('--keep', () => {
   it('is required for a new mirror, and in each run of a replica', async () => {
-    const { broker, root: logDir } = await mirrored()
+    const { broker, logDir } = await mirrored()
     const run = (dir: string, ...flags: string[]) =>
       runCommand(Mirror, [dir, '--bootstrap-server', addressOf(broker), '--once', ...flags])
     const [fresh, internal] = [join(temporaryDir(), 'new'), temporaryDir()]
@@ -118,7 +118,7 @@ describe('--keep', () => {
   })
 
   it('is remembered until --keep 0, also by the mirror of an earlier release', async () => {
-    const { broker, root: logDir } = await mirrored()
+    const { broker, logDir } = await mirrored()
     const file = join(logDir, 'kafkats-mirror.json')
     writeFileSync(file, readFileSync(file, 'utf8').replace(',"keepMs":0', ''))
     const argv = [logDir, '--bootstrap-server', addressOf(broker), '--once']
@@ -135,7 +135,7 @@ describe('--keep', () => {
   })
 
   it('counts its time from each deletion', async () => {
-    const { broker, root: logDir } = await mirrored(30 * DAY_MS)
+    const { broker, logDir } = await mirrored(30 * DAY_MS)
     const after = async (day: number): Promise<unknown> => {
       await once(broker, logDir, onDay(day))
       return [await offsetsIn(logDir), committed(logDir, 'billing')]
@@ -169,7 +169,7 @@ describe('--keep', () => {
     [11n, '11 12'],
     [12n, '12'],
   ])('continues after a gap up to offset %d', async (start, rest) => {
-    const { broker: first, root: logDir } = await mirrored(Infinity)
+    const { broker: first, logDir } = await mirrored(Infinity)
     await first.close()
     // The restart begins a leader epoch inside the gap.
     const broker = await source({ dir: first.logs.root })
@@ -207,7 +207,7 @@ describe('--keep', () => {
   })
 
   it('keeps a deleted topic, and moves it to a log directory when its name is taken', async () => {
-    const { broker, root: logDir } = await mirrored()
+    const { broker, logDir } = await mirrored()
     deleteRecords(broker, 1n)
     await once(broker, logDir)
     deleteOrders(broker)
@@ -241,7 +241,7 @@ describe('--keep', () => {
   })
 
   it('moves a replaced topic while it runs', async () => {
-    const { broker, root: logDir } = await mirrored(Infinity)
+    const { broker, logDir } = await mirrored(Infinity)
     const stop = new AbortController()
     const running = once(broker, logDir, {
       once: false,
@@ -261,7 +261,7 @@ describe('--keep', () => {
   })
 
   it('does not let recovery remove the records after damage', async () => {
-    const { broker, root: logDir } = await mirrored(Infinity)
+    const { broker, logDir } = await mirrored(Infinity)
     const path = join(logDir, 'orders-0', '00000000000000000000.log')
     const damaged = readFileSync(path).fill(0xff, 65, 67)
     writeFileSync(path, damaged)

@@ -26,14 +26,14 @@ describe('the configs of the cluster', () => {
     for (const timestamp of [10, 20, 30])
       await broker.seed('orders', [{ key: 'k', value: 'v', timestamp }])
     const { root: logDir } = await once(broker, temporaryDir(), { keepMs })
-    return { root: logDir, dir: join(logDir, 'orders-0') }
+    return { logDir, dir: join(logDir, 'orders-0') }
   }
 
   it.each([
     ['retain', 'delete', '--config=retention.ms=86400000', 0],
     ['compact', 'compact', '--config=cleanup.policy=compact', 2],
   ])('need consent in %s', async (name, policy, given, left) => {
-    const { root: logDir, dir } = await mirrored(policy)
+    const { logDir, dir } = await mirrored(policy)
     const before = dirState(logDir)
     const lines = [[dir], [dir, '--yes'], [dir, '--dry-run'], [dir, '--config=segment.ms=9']]
     for (const argv of name === 'retain' ? [...lines, [logDir], [logDir, '--dry-run']] : lines) {
@@ -53,7 +53,7 @@ describe('the configs of the cluster', () => {
   })
 
   it('do not apply beside a limit of the user', async () => {
-    const { root: logDir, dir } = await mirrored('delete')
+    const { logDir, dir } = await mirrored('delete')
     for (const path of [logDir, dir])
       expect((await kafkats('retain', path, '--config=retention.bytes=9000')).exitStatus).toBe(0)
     expect(await countIn(dir)).toBe(3)
@@ -78,11 +78,11 @@ describe('an erasure', () => {
       await once(broker, logDir, { keepMs: Infinity })
     }
     const parent = join(logDir, REPLACED_TOPICS_DIR, 'orders')
-    return { root: logDir, parent, earlier: join(parent, ...readdirSync(parent)) }
+    return { logDir, parent, earlier: join(parent, ...readdirSync(parent)) }
   }
 
   it.each([[['--no-backup']], [[]]])('with %j reaches the earlier copies', async (flags) => {
-    const { root: logDir, earlier } = await recreated()
+    const { logDir, earlier } = await recreated()
     const erased = await kafkats('erase', logDir, '--topic=orders', '--key=gone', ...flags)
     expect([erased.exitStatus, erased.stderr]).toEqual([0, expect.not.stringContaining('left out')])
     expect([await countIn(logDir), await countIn(earlier)]).toEqual([1, 2])
@@ -90,7 +90,7 @@ describe('an erasure', () => {
   })
 
   it('of offsets spares an earlier topic', async () => {
-    const { root: logDir, earlier } = await recreated()
+    const { logDir, earlier } = await recreated()
     const { exitStatus } = await kafkats(
       'erase',
       logDir,
@@ -102,7 +102,7 @@ describe('an erasure', () => {
   })
 
   it('fails for the copies that it does not change', async () => {
-    const { root: logDir, parent, earlier } = await recreated()
+    const { logDir, parent, earlier } = await recreated()
     const named = await kafkats('erase', join(logDir, 'orders-0'), '--key=gone', '--no-backup')
     expect([named.exitStatus, named.stderr.match(/is still in/g)?.length]).toEqual([1, 2])
     renameSync(earlier, join(parent, 'unfinished'))

@@ -42,7 +42,7 @@ async function mirrored() {
   await commit(broker, 'billing', 2n)
   const { root: logDir } = await once(broker, temporaryDir(), at(1000))
   for (const topic of ['orders', 'users']) produce(broker, topic, 1)
-  return { broker, root: logDir }
+  return { broker, logDir }
 }
 
 async function allowOnly(
@@ -59,7 +59,7 @@ async function allowOnly(
 }
 
 it('says that a run was stopped, until another one reaches the end', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   expect(await info(logDir)).toMatchObject({ isComplete: true, unreadGroups: [], notes: '' })
   const stop = new AbortController()
   const killed = temporaryDir()
@@ -82,7 +82,7 @@ it.each([
   [['--once'], 143],
   [[], 0],
 ])('ends after SIGTERM with %j and the status %i', async (flags, status) => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   const argv = [logDir, '--bootstrap-server', addressOf(broker), '--keep=30d']
   const hook = broker.intercept('Fetch', () => {
     hook.remove()
@@ -97,7 +97,7 @@ it.each([
 })
 
 it('records its progress while it runs, and not while it cannot list the topics', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   const stop = new AbortController()
   let now = 2000
   const running = once(broker, logDir, {
@@ -118,7 +118,7 @@ it('records its progress while it runs, and not while it cannot list the topics'
 })
 
 it('fails for a topic that ACLs hide, after it has copied the others', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   await allowOnly(broker, 'other', 'TOPIC', 'orders')
   await expect(once(broker, logDir, at(2000))).rejects.toThrow(/orders: .* not authorized/)
   expect(await info(logDir)).toMatchObject({
@@ -132,7 +132,7 @@ it('fails for a topic that ACLs hide, after it has copied the others', async () 
 })
 
 it('is complete after a topic was deleted together with its ACLs', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
   await allowOnly(broker, 'other', 'TOPIC', 'orders')
   expect((await once(broker, logDir)).notes).toEqual([expect.stringContaining('no topic orders')])
@@ -140,7 +140,7 @@ it('is complete after a topic was deleted together with its ACLs', async () => {
 })
 
 it.each(['orders', 'ord.*'])('copies the others when %s is deleted', async (wanted) => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
   const topics = [wanted, 'users']
   expect(await once(broker, logDir, { topics })).toMatchObject({
@@ -154,7 +154,7 @@ it.each(['orders', 'ord.*'])('copies the others when %s is deleted', async (want
 })
 
 it('keeps and names the configs and groups that it may no longer read', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   await allowOnly(broker, 'ANONYMOUS', 'TOPIC', 'orders')
   await allowOnly(broker, 'other', 'GROUP', 'billing')
   expect((await once(broker, logDir)).notes.join()).toMatch(/configs of orders.*group billing/)
@@ -168,7 +168,7 @@ it('keeps and names the configs and groups that it may no longer read', async ()
 })
 
 it('fails if it cannot list the groups, after it has copied the records', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   broker.intercept('ListGroups', () => ({ error: 'UNKNOWN_SERVER_ERROR' }))
   await expect(once(broker, logDir)).rejects.toThrow('groups')
   expect(committed(logDir, 'billing')).toBe(2n)
@@ -180,7 +180,7 @@ it('fails if it cannot list the groups, after it has copied the records', async 
 })
 
 it('knows nothing of what was not recorded, and continues', async () => {
-  const { broker, root: logDir } = await mirrored()
+  const { broker, logDir } = await mirrored()
   const file = join(logDir, MIRROR_STATE_NAME)
   for (const text of ['{"isComp', '{"isComplete":true}']) {
     writeFileSync(file, text)

@@ -60,7 +60,7 @@ async function scene(keepMs = Infinity, segmentMs = DAY_MS) {
     )
   return {
     broker,
-    root: logDir,
+    logDir,
     run,
     fillTo: async (end: number) => {
       for (let n = Number(partition().log.logEndOffset); n < end; n++)
@@ -87,14 +87,14 @@ async function withGap(keepMs?: number) {
   await made.fillTo(40)
   made.purge(25n)
   await made.run(1)
-  return { ...made, dir: join(made.root, 'orders-0') }
+  return { ...made, dir: join(made.logDir, 'orders-0') }
 }
 
 describe('a gap', () => {
   const GAP = /offsets 10 to 24 are lost from .*?: the mirror lacks them/
 
   it('gives status 3 and the other records to each reader whose range has it', async () => {
-    const { root: logDir, dir } = await withGap()
+    const { logDir, dir } = await withGap()
     for (const [flags, count] of [
       ['', 25],
       ['--isolation=read_committed', 25],
@@ -141,7 +141,7 @@ describe('a gap', () => {
   })
 
   it('leaves the other ranges, and the commands that describe files, as they are', async () => {
-    const { root: logDir, dir } = await withGap()
+    const { logDir, dir } = await withGap()
     for (const flag of [
       '--offset=25',
       '--last=15',
@@ -158,14 +158,14 @@ describe('a gap', () => {
   })
 
   it('is adopted with consent, and then is no fault of the copy', async () => {
-    const [{ root: logDir }, adopted] = [await withGap(), fresh('adopted')]
+    const [{ logDir }, adopted] = [await withGap(), fresh('adopted')]
     expect((await kafkats('adopt', logDir, '--into', adopted, '--accept-loss')).exitStatus).toBe(0)
     const read = await kafkats('read', adopted, '--count')
     expect(read).toMatchObject({ exitStatus: 0, stdout: '25\n' })
   })
 
   it('is restored only with --skip-damaged, or up to a time before it', async () => {
-    const [{ root: logDir }, target] = [await withGap(), await newTarget()]
+    const [{ logDir }, target] = [await withGap(), await newTarget()]
     expect((await target.restore(logDir)).exitStatus).toBe(3)
     expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
     const early = [`--until-timestamp=${timeOf(9)}`, '--rename=orders=early']
@@ -176,7 +176,7 @@ describe('a gap', () => {
   })
 
   it('shows without the state, after an erasure, and in a copy that was set aside', async () => {
-    const { broker, root: logDir, run, drop } = await withGap()
+    const { broker, logDir, run, drop } = await withGap()
     const early = temporaryDir()
     cpSync(logDir, early, { recursive: true })
     rmSync(join(early, MIRROR_STATE_NAME))
@@ -193,7 +193,7 @@ describe('a gap', () => {
   })
 
   it('ends when --keep has removed it', async () => {
-    const { root: logDir, run } = await withGap(7 * DAY_MS)
+    const { logDir, run } = await withGap(7 * DAY_MS)
     await run(7)
     expect((await kafkats('read', logDir)).exitStatus).toBe(3)
     await run(8)
@@ -203,7 +203,7 @@ describe('a gap', () => {
   })
 
   it('counts before the first record of a topic that was empty', async () => {
-    const { root: logDir, run, fillTo, purge } = await scene()
+    const { logDir, run, fillTo, purge } = await scene()
     await run(0)
     await fillTo(9)
     purge(5n)
@@ -213,7 +213,7 @@ describe('a gap', () => {
   })
 
   it('counts for a lost first segment, until --keep would have removed that', async () => {
-    const { root: logDir, run, fillTo, purge } = await scene(7 * DAY_MS, 2500)
+    const { logDir, run, fillTo, purge } = await scene(7 * DAY_MS, 2500)
     await fillTo(9)
     await run(0)
     purge(3n)
@@ -233,7 +233,7 @@ describe('a gap', () => {
     [2n, 'offset 1 is lost'],
     [9n, 'offsets 1 to 8 are lost'],
   ])('up to %d is named once, also where it ends a transaction', async (end, text) => {
-    const { root: logDir, run } = await scene()
+    const { logDir, run } = await scene()
     await run(0)
     rmSync(join(logDir, MIRROR_STATE_NAME))
     const log = Log.open(join(logDir, 'orders-0'))
@@ -248,14 +248,14 @@ describe('a gap', () => {
   })
 
   it('does not count in a repartition topic of Kafka Streams', async () => {
-    const { root: logDir, dir } = await withGap()
+    const { logDir, dir } = await withGap()
     renameSync(dir, join(logDir, 'app-repartition-0'))
     rmSync(join(logDir, MIRROR_STATE_NAME))
     expect((await kafkats('read', join(logDir, 'app-repartition-0'))).exitStatus).toBe(0)
   })
 
   it('is not assumed of a topic that was complete, and was deleted while a run was behind', async () => {
-    const { root: logDir, run, stoppedRun, fillTo, drop } = await scene()
+    const { logDir, run, stoppedRun, fillTo, drop } = await scene()
     await fillTo(10)
     await run(0)
     await stoppedRun(1)
@@ -289,7 +289,7 @@ describe('a topic that was never complete', () => {
   }
 
   it('is refused until a run has reached its end, unless nothing was recorded', async () => {
-    const { root: logDir, run, stoppedRun, fillTo } = await scene()
+    const { logDir, run, stoppedRun, fillTo } = await scene()
     await fillTo(10)
     await stoppedRun(0)
     await expectRefused(logDir)
@@ -303,7 +303,7 @@ describe('a topic that was never complete', () => {
   })
 
   it('is refused after a crash that comes as soon as it has its directories', async () => {
-    const { root: logDir, run, fillTo } = await scene()
+    const { logDir, run, fillTo } = await scene()
     await fillTo(10)
     const killed = temporaryDir()
     const update = vi.spyOn(MirrorDir.prototype, 'update')
@@ -318,7 +318,7 @@ describe('a topic that was never complete', () => {
   })
 
   it('is refused in the copy that was set aside', async () => {
-    const { broker, root: logDir, run, stoppedRun, fillTo, drop } = await scene()
+    const { broker, logDir, run, stoppedRun, fillTo, drop } = await scene()
     await fillTo(10)
     await stoppedRun(0)
     drop()
@@ -338,11 +338,11 @@ describe('diff of a broker and its mirror', () => {
     await commit(broker, 'billing', 3n)
     await once(broker, logDir, options)
     await broker.close()
-    return { dir, root: logDir }
+    return { dir, logDir }
   }
 
   it('leaves out what the mirror does not copy, and finds a partition that it lacks', async () => {
-    const { dir, root: logDir } = await mirrored({})
+    const { dir, logDir } = await mirrored({})
     for (const paths of [
       [dir, logDir],
       [logDir, dir],
@@ -357,7 +357,7 @@ describe('diff of a broker and its mirror', () => {
   })
 
   it('compares the internal topics of a mirror that copies them', async () => {
-    const { dir, root: logDir } = await mirrored({ internal: true })
+    const { dir, logDir } = await mirrored({ internal: true })
     expect(await kafkats('diff', dir, logDir)).toMatchObject({
       exitStatus: 0,
       stdout: '3 partitions are the same.\n',

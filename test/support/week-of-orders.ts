@@ -61,7 +61,7 @@ const START_MS = 1767225600000
 export async function weekOfOrders(
   format: SchemaFormat,
   place: Place,
-): Promise<{ readonly root: string; readonly decoding: readonly string[] }> {
+): Promise<{ readonly logDir: string; readonly decoding: readonly string[] }> {
   const [logDir, schemas] = [temporaryDir(), join(temporaryDir(), 'schemas')]
   const fileOf = (id: number): string => join(schemas, `${id}.${EXTENSIONS[format]}`)
   mkdirSync(schemas)
@@ -84,7 +84,7 @@ export async function weekOfOrders(
     for (const version of versions) await ask('POST /subjects/orders-value/versions', version)
     decoding.push('--schema-registry', String(broker.schemaRegistryUrl))
   } else await writeSubject(logDir, versions)
-  return { root: logDir, decoding }
+  return { logDir, decoding }
 }
 
 /** Writes `_schemas-0` with the subject `orders-value`, whose versions have their numbers as ids. */
@@ -99,7 +99,7 @@ export async function writeSubject(logDir: string, versions: readonly object[]):
 
 /** Exports each day to `day-N` in a new folder, and returns the files. */
 export async function exportDays(
-  { root: logDir, decoding }: Awaited<ReturnType<typeof weekOfOrders>>,
+  { logDir, decoding }: Awaited<ReturnType<typeof weekOfOrders>>,
   extension: 'parquet' | 'csv',
 ): Promise<string[]> {
   const dir = temporaryDir()

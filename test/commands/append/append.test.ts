@@ -594,17 +594,17 @@ describe('refusals', () => {
 })
 
 describe('in a log directory', () => {
-  const logDir = (marker?: string): { root: string; dir: string } => {
+  const logDir = (marker?: string): { logDir: string; dir: string } => {
     const path = temporaryDir()
     writeFileSync(join(path, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=x\n')
     if (marker !== undefined) writeFileSync(join(path, '.kafka_cleanshutdown'), marker)
-    return { root: path, dir: join(path, 'orders-0') }
+    return { logDir: path, dir: join(path, 'orders-0') }
   }
   const recoveryPoints = (path: string): Map<string, bigint> =>
     readOffsetCheckpoint(diskFileSystem, join(path, 'recovery-point-offset-checkpoint'))
 
   test('the recovery point follows, and the clean marker is as before', async () => {
-    const { root: path, dir } = logDir('{"version":0,"brokerEpoch":42}')
+    const { logDir: path, dir } = logDir('{"version":0,"brokerEpoch":42}')
     writeFileSync(join(path, 'recovery-point-offset-checkpoint'), '0\n1\nother 3 17\n')
     expect((await append(dir, [], 'a\nb\n')).exitStatus).toBe(0)
     expect(recoveryPoints(path)).toEqual(
@@ -626,21 +626,21 @@ describe('in a log directory', () => {
   })
 
   test('without a marker none is created', async () => {
-    const { root: path, dir } = logDir()
+    const { logDir: path, dir } = logDir()
     expect((await append(dir, ['--fsync', 'never'], 'a\n')).exitStatus).toBe(0)
     expect(existsSync(join(path, '.kafka_cleanshutdown'))).toBe(false)
     expect(recoveryPoints(path).get('orders-0')).toBe(1n)
   })
 
   test('a refusal leaves it clean, too', async () => {
-    const { root: path, dir } = logDir('{}')
+    const { logDir: path, dir } = logDir('{}')
     const run = await append(dir, ['--config', 'max.message.bytes=100'], 'x'.repeat(200))
     expect(run.exitStatus).toBe(1)
     expect(readFileSync(join(path, '.kafka_cleanshutdown'), 'utf8')).toBe('{}')
   })
 
   test('the log start is that of the checkpoint', async () => {
-    const { root: path, dir } = logDir('{}')
+    const { logDir: path, dir } = logDir('{}')
     await append(dir, ['--batch-size', '1'], 'a\nb\nc\n')
     writeFileSync(join(path, 'log-start-offset-checkpoint'), '0\n1\norders 0 2\n')
     await append(dir, [], 'd\n')
@@ -648,7 +648,7 @@ describe('in a log directory', () => {
   })
 
   test('a lock file without a clean marker is a broker, unless its OS lock can be had', async () => {
-    const { root: path, dir } = logDir()
+    const { logDir: path, dir } = logDir()
     const lock = join(path, '.lock')
     writeFileSync(lock, '')
     const fd = openSync(lock, 'r+')
@@ -663,7 +663,7 @@ describe('in a log directory', () => {
   })
 
   test('damage that a clean marker hides is kept, too', async () => {
-    const { root: path, dir } = logDir('{}')
+    const { logDir: path, dir } = logDir('{}')
     await append(dir, ['--batch-size', '1'], 'a\nb\nc\n')
     const log = join(dir, SEGMENT)
     const bytes = readFileSync(log)
@@ -677,7 +677,7 @@ describe('in a log directory', () => {
   })
 
   test('another partition of the root is being written', async () => {
-    const { root: path, dir } = logDir('{}')
+    const { logDir: path, dir } = logDir('{}')
     const { PartitionWriter } = await import('../../../src/storage/writer/partition-writer.ts')
     const other = PartitionWriter.open(join(path, 'other-0'))
     expect((await append(dir, [], 'x')).exitStatus).toBe(1)

@@ -19,12 +19,12 @@ const FLAGS = ['--now', '2026-01-01T00:00:00Z', '--config', 'segment.index.bytes
 const CSV = 'key,value\na,b\n'
 
 /** A log directory with a partition whose log has a damaged batch, and 135 valid records after it. */
-function damagedLogDir(): { readonly root: string; readonly dir: string } {
+function damagedLogDir(): { readonly logDir: string; readonly dir: string } {
   const logDir = temporaryDir()
   const dir = join(logDir, 'ledger-0')
   renameSync(copyFixture('damaged/flip-mid-segment/before/ledger-0'), dir)
   writeFileSync(join(logDir, 'recovery-point-offset-checkpoint'), '0\n0\n')
-  return { root: logDir, dir }
+  return { logDir, dir }
 }
 
 type Line = (dir: string, csv: string) => readonly string[]
@@ -54,7 +54,7 @@ describe('valid records that follow damage', () => {
     ['in a script', false],
   ])('%s', (_, terminal) => {
     it.each(COMMANDS)('%s needs consent', async (_, command, line) => {
-      const { root: logDir, dir } = damagedLogDir()
+      const { logDir, dir } = damagedLogDir()
       const csv = join(temporaryDir(), 'records.csv')
       writeFileSync(csv, CSV)
       const before = dirState(logDir)
@@ -86,7 +86,7 @@ describe('valid records that follow damage', () => {
   })
 
   it('are no concern of reindex, which cuts no log', async () => {
-    const { root: logDir, dir } = damagedLogDir()
+    const { logDir, dir } = damagedLogDir()
     const before = dirState(logDir)
     expect((await runCommand(Reindex, [dir, ...FLAGS])).exitStatus).toBe(3)
     expect(dirState(logDir)).toEqual(before)

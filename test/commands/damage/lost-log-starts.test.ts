@@ -29,7 +29,7 @@ const DAMAGED = {
 function harmed(harm: (path: string) => void) {
   const logDir = partOfLogDir('trimmed-0', 'keyed-0')
   harm(join(logDir, NAME))
-  return { root: logDir, dir: join(logDir, 'trimmed-0') }
+  return { logDir, dir: join(logDir, 'trimmed-0') }
 }
 
 async function countIn(...words: string[]): Promise<number> {
@@ -40,7 +40,7 @@ async function countIn(...words: string[]): Promise<number> {
 
 describe.each(Object.entries({ ...BLANK, ...DAMAGED }))('log starts that are %s', (_, harm) => {
   it('bring no deleted record back to a reader', async () => {
-    const { root: logDir, dir } = harmed(harm)
+    const { logDir, dir } = harmed(harm)
     expect([await countIn(dir), await countIn(logDir, '--topic=trimmed')]).toEqual([263, 263])
     const { stdout } = await runCommand(Offsets, [dir, '--json'])
     expect(JSON.parse(stdout)).toMatchObject({ logStartOffset: 137 })
@@ -61,7 +61,7 @@ describe.each(Object.entries({ ...BLANK, ...DAMAGED }))('log starts that are %s'
   })
 
   it('fail verify until reindex has run', async () => {
-    const { root: logDir, dir } = harmed(harm)
+    const { logDir, dir } = harmed(harm)
     for (const path of [logDir, dir]) {
       const { exitStatus, output } = await runCommand(Verify, [path])
       expect([exitStatus, output]).toEqual([3, expect.stringContaining('K44-log-start-lost')])
@@ -73,7 +73,7 @@ describe.each(Object.entries({ ...BLANK, ...DAMAGED }))('log starts that are %s'
 
 describe.each(Object.entries(BLANK))('a checkpoint that is %s', (_, harm) => {
   it('gets all log starts when one of them moves', async () => {
-    const { root: logDir, dir } = harmed(harm)
+    const { logDir, dir } = harmed(harm)
     const log = Log.open(dir, { readOnly: true })
     expect(log.logStartOffset).toBe(137n)
     log.close()
@@ -83,7 +83,7 @@ describe.each(Object.entries(BLANK))('a checkpoint that is %s', (_, harm) => {
   })
 
   it('fails recover, but only where records were deleted', async () => {
-    const { root: logDir, dir } = harmed(harm)
+    const { logDir, dir } = harmed(harm)
     for (const path of [logDir, dir]) expect((await runCommand(Recover, [path])).exitStatus).toBe(3)
     rmSync(dir, { recursive: true })
     expect((await runCommand(Verify, [join(logDir, 'keyed-0')])).exitStatus).toBe(0)

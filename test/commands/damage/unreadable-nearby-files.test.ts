@@ -273,15 +273,15 @@ it.each(['_schemas-0', 'files'])('no value is left undecoded after EIO in %s', a
 describe('a writer that cannot read the proof of a loss changes nothing', () => {
   const isProof = (path: string): boolean => /(point|replication)-offset-checkpoint$/.test(path)
 
-  function withOnlyCheckpoints(): { readonly dir: string; readonly root: string } {
+  function withOnlyCheckpoints(): { readonly dir: string; readonly logDir: string } {
     const { base } = lostEnd()
     const [logDir, dir] = [join(base, 'root'), join(base, 'root', 'disorder-0')]
     rmSync(join(dir, '00000000000000000600.snapshot'))
-    return { dir, root: logDir }
+    return { dir, logDir }
   }
 
   it.each(['append', 'recover', 'reindex'])('%s', async (name) => {
-    const { dir, root: logDir } = withOnlyCheckpoints()
+    const { dir, logDir } = withOnlyCheckpoints()
     const before = dirState(logDir)
     const command = await commandNamed(name)
     const run = await withFailingReads('EIO', isProof, () =>
@@ -292,7 +292,7 @@ describe('a writer that cannot read the proof of a loss changes nothing', () => 
   })
 
   it('the broker', async () => {
-    const { root: logDir } = withOnlyCheckpoints()
+    const { logDir } = withOnlyCheckpoints()
     const before = dirState(logDir)
     const start = withFailingReads('EIO', isProof, () => startBroker({ dir: logDir, port: 0 }))
     await expect(start).rejects.toMatchObject({ name: 'StorageIoError' })

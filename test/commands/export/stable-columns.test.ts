@@ -65,7 +65,7 @@ describe.each(SCHEMA_FORMATS)('the days of a topic of %s', (format) => {
   })
 
   test('have them in the library, and if the log is empty', async () => {
-    const { root: logDir } = await weekOfOrders(format, '_schemas')
+    const { logDir } = await weekOfOrders(format, '_schemas')
     const empty = join(temporaryDir(), 'orders-0')
     mkdirSync(empty)
     writeFileSync(join(empty, `${'0'.repeat(20)}.log`), '')

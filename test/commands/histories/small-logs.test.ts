@@ -29,7 +29,7 @@ import { logPlace } from '../../../src/sources/locate/log-place.ts'
 const MAX_STEPS = EXHAUSTIVE ? 4 : 2
 
 /** The read-only commands that look at a partition, and a truncation that must change nothing either. @param out a directory for what they write */
-function commandLines({ dir, root: logDir, now }: SmallLog, out: string): string[][] {
+function commandLines({ dir, logDir, now }: SmallLog, out: string): string[][] {
   return [
     ['adopt', dir, '--into', join(out, 'adopted')],
     ['copy', dir, join(out, 'copy')],
@@ -101,7 +101,7 @@ function expectReads(log: SmallLog, starts: Start[], what: string): void {
 
 /** @param row selects a sample of the commands */
 async function check(log: SmallLog, what: string, row: number): Promise<void> {
-  const out = `${log.root}.out`
+  const out = `${log.logDir}.out`
   mkdirSync(out)
   const starts = startsIn(log.model)
   expectReads(log, starts, what)
@@ -123,7 +123,7 @@ async function check(log: SmallLog, what: string, row: number): Promise<void> {
   rmSync(out, { recursive: true })
 }
 
-function digestOf({ root: logDir, model }: SmallLog): string {
+function digestOf({ logDir, model }: SmallLog): string {
   const hash = createHash('sha256').update(JSON.stringify(model))
   for (const name of readdirSync(logDir, { recursive: true, encoding: 'utf8' }).sort()) {
     const path = join(logDir, name)
@@ -140,7 +140,7 @@ describe.each([
   const seen = new Map<string, number>()
 
   async function visit(before: SmallLog, steps: string[]): Promise<void> {
-    const log = before.copyTo(`${before.root}x`)
+    const log = before.copyTo(`${before.logDir}x`)
     await STEPS[steps.at(-1) ?? '']?.(log)
     const digest = digestOf(log)
     const fewest = seen.get(digest) ?? Infinity
@@ -151,7 +151,7 @@ describe.each([
     }
     if (steps.length < Math.min(fewest, maxSteps))
       for (const step of Object.keys(STEPS)) await visit(log, [...steps, step])
-    rmSync(log.root, { recursive: true })
+    rmSync(log.logDir, { recursive: true })
   }
 
   it.each(Object.keys(STEPS))(

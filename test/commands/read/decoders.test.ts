@@ -111,9 +111,9 @@ describe('schemas', () => {
   writeFileSync(join(directory, 'order.avsc'), JSON.stringify(AVRO_SCHEMA))
   writeFileSync(join(directory, 'ids/5.avsc'), JSON.stringify(AVRO_SCHEMA))
   writeFileSync(join(directory, 'shop.proto'), PROTO)
-  const { root: logDir } = protobuf.parse(PROTO, { keepCase: true })
+  const { root } = protobuf.parse(PROTO, { keepCase: true })
   const encoded = (name: string, message: object): Buffer =>
-    Buffer.from(logDir.lookupType(name).encode(message).finish())
+    Buffer.from(root.lookupType(name).encode(message).finish())
   const guid = Buffer.from('010123456789abcdef0123456789abcdef', 'hex')
   let server: Server
   let registry = ''

@@ -30,7 +30,7 @@ import { runCommand, shellWords } from '../../support/run-command.ts'
 function replicasOf(name: string) {
   const disks = threeNodes()
   const [a = '', b = '', c = ''] = [1, 2, 3].map((id) => join(disks, `node-${id}`, name))
-  return { disks, root: join(disks, 'node-1'), a, b, c }
+  return { disks, logDir: join(disks, 'node-1'), a, b, c }
 }
 
 const remove = (dir: string): void => rmSync(dir, { recursive: true })
@@ -49,7 +49,7 @@ const expectIntact = (path: string) => exits(0, Verify, path, '--fail-on', 'warn
 
 describe('a lost directory', () => {
   test('is rebuilt with its log directory, whatever its topic', async () => {
-    const { disks, root: logDir } = replicasOf('')
+    const { disks, logDir } = replicasOf('')
     const names = ['audit-0', 'forked-0', 'orders-2', 'payments-0', 'profiles-0', 'reborn-0']
     for (const name of names) remove(join(logDir, name))
     const before = dirState(logDir)
@@ -71,7 +71,7 @@ describe('a lost directory', () => {
   })
 
   test('is rebuilt by the hint of verify, by its topic and after mkdir, and each is undone', async () => {
-    const { disks, root: logDir, a, b } = replicasOf('quiet-0')
+    const { disks, logDir, a, b } = replicasOf('quiet-0')
     const undo = async (): Promise<void> => {
       expect(logBytes(a).equals(logBytes(b))).toBe(true)
       await exits(
@@ -108,7 +108,7 @@ describe('a lost directory', () => {
   })
 
   test('gives status 3 if no source has it, unless its topic was deleted', async () => {
-    const { disks, root: logDir, a } = replicasOf('late-0')
+    const { disks, logDir, a } = replicasOf('late-0')
     const third = join(disks, 'node-3')
     for (const dir of [a, join(third, 'gone-0')]) remove(dir)
     expect(await exits(3, Recover, logDir, '--from', third)).toContain('no source has a copy')

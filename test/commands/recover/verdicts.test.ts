@@ -11,7 +11,7 @@ import { runCommand } from '../../support/run-command.ts'
 
 function broker() {
   const logDir = copyFixture(join(FIXTURES, 'broker-4.1.0'))
-  return { root: logDir, dir: join(logDir, 'orders-none-0') }
+  return { logDir, dir: join(logDir, 'orders-none-0') }
 }
 
 const shorten = (path: string, bytes: number) => truncateSync(path, statSync(path).size - bytes)
@@ -22,7 +22,7 @@ describe('a closed segment that was cut short', () => {
     ['inside the header of its first batch', (path: string) => truncateSync(path, 9)],
     ['to zeros', (path: string) => writeFileSync(path, readFileSync(path).fill(0, 20_000))],
   ])('%s gives 3 in each run of recover, as in verify', async (_, harm) => {
-    const { root: logDir, dir } = broker()
+    const { logDir, dir } = broker()
     harm(join(dir, logFileName(450n)))
     for (const args of [[logDir, '--dry-run'], [logDir], [logDir], [dir]]) {
       const { stdout, exitStatus } = await runCommand(Recover, args)
@@ -92,7 +92,7 @@ describe('damage that no checksum covers', () => {
 })
 
 test('a log is called healthy only if all its checksums were read', async () => {
-  const { root: logDir } = broker()
+  const { logDir } = broker()
   const trusted = await runCommand(Recover, [logDir])
   expect(trusted.stdout).toMatch(/^17 partitions: \d+ recovered, \d+ healthy\n/)
   const checked = await runCommand(Recover, [logDir, '--recovery-point', '0'])
@@ -101,7 +101,7 @@ test('a log is called healthy only if all its checksums were read', async () => 
 
 describe('the high watermark that a power cut has left beyond the log end', () => {
   function afterPowerCut() {
-    const { root: logDir, dir } = broker()
+    const { logDir, dir } = broker()
     rmSync(join(logDir, '.kafka_cleanshutdown'))
     rmSync(join(dir, snapshotFileName(2000n)))
     shorten(join(dir, logFileName(1800n)), 100)

@@ -41,7 +41,7 @@ function torn(name: string) {
   const { path } = nth(storedBatches(dir), -1)
   truncateSync(path, statSync(path).size - 20)
   rmSync(join(logDir, '.kafka_cleanshutdown'))
-  return { root: logDir, dir }
+  return { logDir, dir }
 }
 
 /** Removes what only a clean stop would have left of the log's end. */
@@ -68,7 +68,7 @@ describe.each([
   beforeEach(() => skipUnlessTaken(2))
 
   it('names a group beyond the end of a torn log, and the command moves it', async () => {
-    const { root: logDir, dir } = torn('orders-none-0')
+    const { logDir, dir } = torn('orders-none-0')
     const text = await succeeds(line.replace('DIR', shellQuoted(dir)))
     expect(text).toContain('the group billing-kip848 is at offset 2000')
     await followHints(text)
@@ -101,7 +101,7 @@ it.each<[string, (logDir: string, dir: string) => void]>([
   ],
 ])('commits again what was committed according to %s', async (_, change) => {
   const before = await committedIn(copyFixture('broker-4.1.0/payments-0'))
-  const { root: logDir, dir } = torn('payments-0')
+  const { logDir, dir } = torn('payments-0')
   change(logDir, dir)
   await followHints(await succeeds(`recover ${shellQuoted(dir)} --accept-loss`))
   expect(await committedIn(dir)).toBe(before)
@@ -109,7 +109,7 @@ it.each<[string, (logDir: string, dir: string) => void]>([
 })
 
 it('advises no marker if nothing tells whether the transaction had ended', async () => {
-  const { root: logDir, dir } = torn('payments-0')
+  const { logDir, dir } = torn('payments-0')
   forgetEnd(logDir, dir)
   const alone = join(temporaryDir(), 'payments-0')
   cpSync(dir, alone, { recursive: true })

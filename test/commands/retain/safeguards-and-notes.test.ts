@@ -95,14 +95,14 @@ it('spares by the readable part of damaged metadata, and says when it has none',
 })
 
 it('needs a topic or consent for a whole directory without metadata', async () => {
-  const withoutMetadata = (): { root: string; metadata: string } => {
+  const withoutMetadata = (): { logDir: string; metadata: string } => {
     const [logDir, metadata] = [copyFixture('broker-4.1.0'), temporaryDir()]
     rmSync(join(logDir, 'cleaner-offset-checkpoint'))
     renameSync(join(logDir, '__cluster_metadata-0'), join(metadata, '__cluster_metadata-0'))
     copyFileSync(join(logDir, 'meta.properties'), join(metadata, 'meta.properties'))
-    return { root: logDir, metadata }
+    return { logDir, metadata }
   }
-  const { root: logDir, metadata } = withoutMetadata()
+  const { logDir, metadata } = withoutMetadata()
   const before = dirState(logDir)
   const dirs = readdirSync(logDir).flatMap((name) => (/-\d+$/.test(name) ? join(logDir, name) : []))
   for (const argv of [[logDir], [logDir, '--json'], [logDir, '--dry-run'], dirs]) {
@@ -124,7 +124,7 @@ it('needs a topic or consent for a whole directory without metadata', async () =
     [['--accept-loss'], false],
     [[], true],
   ] as const) {
-    const { root: logDir } = withoutMetadata()
+    const { logDir } = withoutMetadata()
     await runCommand(Retain, [logDir, ALL, '--no-backup', ...flags], { terminal, stdin: 'y\n' })
     expect(await countOf(join(logDir, 'compacted-0'))).toBe(0)
   }

@@ -151,12 +151,12 @@ describe('a metadata record', () => {
 })
 
 describe('a snapshot with an unknown record', () => {
-  function newerLogDir(): { root: string; dir: string; snapshot: string } {
+  function newerLogDir(): { logDir: string; dir: string; snapshot: string } {
     const logDir = copyFixture('quorum/changes')
     raiseMetadataVersion(logDir)
     makeUnknown(logDir, 'TopicRecord', 'version')
     const dir = join(logDir, METADATA_DIR_NAME)
-    return { root: logDir, dir, snapshot: join(dir, '00000000000000002073-0000000002.checkpoint') }
+    return { logDir, dir, snapshot: join(dir, '00000000000000002073-0000000002.checkpoint') }
   }
 
   it('is intact, unless it has lost its end', async () => {
@@ -263,7 +263,7 @@ describe.each([
   ['codec', 'L13', 0x07],
   ['attribute', 'L13', 0x80],
 ])('a batch with an unknown %s', (what, code, bits) => {
-  async function withBatch(): Promise<{ root: string; dir: string; crc: number }> {
+  async function withBatch(): Promise<{ logDir: string; dir: string; crc: number }> {
     const logDir = await smallLogDir({ 'cleanup.policy': 'compact' })
     const dir = join(logDir, 'a-0')
     await succeeds(Append, dir, '--key=abcd', '--value=v')
@@ -281,11 +281,11 @@ describe.each([
       buffer.writeInt32BE(99, buffer.indexOf('abcd'))
       buffer[22] = buffer.readUInt8(22) | bits
     })
-    return { root: logDir, dir, crc: Number(batchesOf(dir)[3]) }
+    return { logDir, dir, crc: Number(batchesOf(dir)[3]) }
   }
 
   it('is a note only under a newer metadata.version', async () => {
-    const { root: logDir, dir } = await withBatch()
+    const { logDir, dir } = await withBatch()
     const lines = [[logDir], [logDir, '--deep'], [dir], [join(dir, FIRST_LOG)]]
     for (const argv of lines) expect(await codesOf(...argv)).toEqual([code])
     raiseMetadataVersion(logDir)
@@ -294,7 +294,7 @@ describe.each([
   })
 
   it('is kept by every repair', async () => {
-    const { root: logDir, dir, crc } = await withBatch()
+    const { logDir, dir, crc } = await withBatch()
     raiseMetadataVersion(logDir)
     const copy = join(temporaryDir(), 'a-0')
     for (const [name = '', ...flags] of [

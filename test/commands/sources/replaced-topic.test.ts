@@ -28,7 +28,7 @@ function writePartition(dir: string, isReplacement = false): void {
 }
 
 /** A directory with `a-0` and `t-0`, in which `t-0` is changed when the last segment of a partition is first opened. */
-function changedAt(partition: string, change = replace): { root: string; out: string } {
+function changedAt(partition: string, change = replace): { logDir: string; out: string } {
   const home = temporaryDir()
   const logDir = join(home, 'data')
   for (const name of ['a-0', 't-0']) writePartition(join(logDir, name))
@@ -43,7 +43,7 @@ function changedAt(partition: string, change = replace): { root: string; out: st
     return open(path, mode)
   })
   onTestFinished(() => spy.mockRestore())
-  return { root: logDir, out: join(home, 'out') }
+  return { logDir, out: join(home, 'out') }
 }
 
 function replace(home: string): void {
@@ -67,7 +67,7 @@ describe.each([
     'copy ROOT OUT',
     'redact ROOT --output OUT',
   ])('fails "%s"', async (words) => {
-    const { root: logDir, out } = changedAt(partition)
+    const { logDir, out } = changedAt(partition)
     const line = words.replace(/(ROOT|OUT)(\S*)/g, (_, name, rest: string) =>
       shellQuoted((name === 'ROOT' ? logDir : out) + rest),
     )
@@ -81,7 +81,7 @@ describe.each([
   })
 
   it('is left out of a dump that has shown none of it', async () => {
-    const { root: logDir } = changedAt(partition)
+    const { logDir } = changedAt(partition)
     const { exitStatus, stdout, stderr } = await runLine(
       `dump ${shellQuoted(logDir)} --print-data-log`,
     )
@@ -90,7 +90,7 @@ describe.each([
   })
 
   it('fails a read on several threads', async () => {
-    const { root: logDir } = changedAt(partition)
+    const { logDir } = changedAt(partition)
     const read = () => runLine(`read ${shellQuoted(logDir)} --threads 2`)
     const { result } = await withPieces(50, 'ahead', read)
     expect([result.exitStatus, result.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
@@ -100,24 +100,24 @@ describe.each([
   it('fails a restore', async () => {
     const broker = await startBroker()
     onTestFinished(() => broker.close())
-    const { root: logDir } = changedAt(partition)
+    const { logDir } = changedAt(partition)
     const run = await runLine(`restore ${shellQuoted(logDir)} -b ${broker.bootstrapServers.join()}`)
     expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
   })
 
   it('rejects readRecords()', async () => {
-    const records = Readable.from(readRecords(changedAt(partition).root))
+    const records = Readable.from(readRecords(changedAt(partition).logDir))
     await expect(records.toArray()).rejects.toThrow(REPLACED)
   })
 
   it('rejects exportRecords()', async () => {
-    const { root: logDir, out } = changedAt(partition)
+    const { logDir, out } = changedAt(partition)
     await expect(exportRecords(logDir, { output: `${out}.ndjson` })).rejects.toThrow(REPLACED)
   })
 })
 
 it('takes a new log without a topic id for a deletion', async () => {
-  const { root: logDir } = changedAt('a-0', (home) => {
+  const { logDir } = changedAt('a-0', (home) => {
     mkdirSync(join(home, 'data', 't-0'))
     writeFileSync(join(home, 'data', 't-0', logFileName(0n)), '')
   })
@@ -126,7 +126,7 @@ it('takes a new log without a topic id for a deletion', async () => {
 })
 
 it('reads a partition that has only lost the file with its topic id', async () => {
-  const { root: logDir } = changedAt('a-0', (home) => {
+  const { logDir } = changedAt('a-0', (home) => {
     rmSync(join(home, 'deleted', PARTITION_METADATA_NAME))
     renameSync(join(home, 'deleted'), join(home, 'data', 't-0'))
   })
@@ -137,7 +137,7 @@ it('reads a partition that has only lost the file with its topic id', async () =
 })
 
 it('--follow reads the new topic', async () => {
-  const { root: logDir } = changedAt('a-0')
+  const { logDir } = changedAt('a-0')
   const run = await runLine(`read ${shellQuoted(logDir)} --follow -c 4 --template '%t %s,'`)
   expect(run).toMatchObject({ exitStatus: 0, stdout: 'a v0,t w0,a v1,t w1,' })
 })

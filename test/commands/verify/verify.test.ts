@@ -330,18 +330,18 @@ describe('verify', () => {
 
 describe('the directory of a deleted partition', () => {
   /** Kafka leaves it like this if it starts before it has removed the directory. */
-  function logDirWithDeleted(): { root: string; dir: string } {
+  function logDirWithDeleted(): { logDir: string; dir: string } {
     const logDir = copyFixture('broker-4.1.0')
     const dir = join(logDir, `old-0.${'0'.repeat(32)}-delete`)
     cpSync(SOUND, dir, { recursive: true })
     for (const name of readdirSync(dir))
       if (/\.(snapshot|metadata)$/.test(name)) rmSync(join(dir, name))
     writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n0\n')
-    return { root: logDir, dir }
+    return { logDir, dir }
   }
 
   it('needs no repair of the files beside its log', async () => {
-    const { root: logDir, dir } = logDirWithDeleted()
+    const { logDir, dir } = logDirWithDeleted()
     for (const argv of [[logDir], [dir]]) {
       const { exitStatus, stdout } = await runCommand(Verify, [...argv, '--fail-on=warning'])
       expect([exitStatus, stdout]).toEqual([0, expect.stringMatching(/^Intact$/m)])
@@ -349,7 +349,7 @@ describe('the directory of a deleted partition', () => {
   })
 
   it('is to be moved away if it stops a broker, or if a batch is damaged', async () => {
-    const { root: logDir, dir } = logDirWithDeleted()
+    const { logDir, dir } = logDirWithDeleted()
     flip(nth(storedBatches(dir), 1))
     writeFileSync(join(dir, 'partition.metadata'), 'damaged')
     const { exitStatus, stdout } = await runCommand(Verify, [logDir])

@@ -43,7 +43,7 @@ function lock(logDir: string): string {
 function running(isCompacted = false) {
   const home = busyBroker(isCompacted)
   const logDir = lock(join(home, 'd1'))
-  return { home, root: logDir, inLog: (name: string) => join(logDir, PARTITION, name) }
+  return { home, logDir, inLog: (name: string) => join(logDir, PARTITION, name) }
 }
 
 test('beside serve, each dry run has the plan that it has after the stop', async () => {
@@ -104,7 +104,7 @@ test('a reset of offsets and the undoing of a repair are planned beside a broker
 test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps segments'])(
   'no step is damage in which a broker %s',
   async (name) => {
-    const { home, root: logDir } = running(name === 'swaps segments')
+    const { home, logDir } = running(name === 'swaps segments')
     for (const [index, step] of CHANGES[name]().steps.entries()) {
       step(home)
       for (const command of ['recover', 'reindex']) {
@@ -118,7 +118,7 @@ test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps 
 test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps segments'])(
   'a dry run keeps the files that it saw first when a broker %s',
   (name) => {
-    const { home, root: logDir } = running()
+    const { home, logDir } = running()
     const dir = join(logDir, PARTITION)
     const disk = new DryRunDisk({ isRepair: true })
     onTestFinished(() => disk.close())
@@ -130,7 +130,7 @@ test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps 
 )
 
 test('a batch that is being written into preallocated space is no damage', async () => {
-  const { root: logDir, inLog } = running()
+  const { logDir, inLog } = running()
   appendFileSync(inLog(ACTIVE), numberedBatch({ at: 24, times: [240, 250] }).subarray(0, 65))
   truncateSync(inLog(ACTIVE), 4096)
   expect(await recover(join(logDir, PARTITION), { dryRun: true })).toMatchObject({
@@ -141,7 +141,7 @@ test('a batch that is being written into preallocated space is no damage', async
 })
 
 test('a partition that the broker has yet to create is not lost', async () => {
-  const { home, root: logDir } = running()
+  const { home, logDir } = running()
   const [, ...withoutMetadata] = CHANGES['removes the partition']().steps
   for (const step of withoutMetadata) step(home)
   const { exitStatus, output } = await run(`recover @ '${join(home, 'd2')}' --dry-run`, logDir)
@@ -165,7 +165,7 @@ test.each([
 ] satisfies [string, string, string, (path: string) => void][])(
   'beside a broker, %s is damage for %s',
   async (_, command, name, harm) => {
-    const { root: logDir, inLog } = running()
+    const { logDir, inLog } = running()
     harm(inLog(name))
     const { exitStatus, output } = await run(`${command} @ --topic ${TOPIC} --dry-run`, logDir)
     expect(exitStatus, output).toBe(3)

@@ -13,11 +13,11 @@ async function usedTopic() {
   const [file, logDir] = [join(temporaryDir(), 'export.csv'), temporaryDir()]
   writeFileSync(file, 'topic,partition,offset,key,value\nt,0,0,a,v\nt,1,0,b,v\nt,2,0,c,v\n')
   await succeeds(Import, logDir, file)
-  return { file, root: logDir }
+  return { file, logDir }
 }
 
 test('an import makes one trial for each partition', async () => {
-  const { file, root: logDir } = await usedTopic()
+  const { file, logDir } = await usedTopic()
   const judge = vi.spyOn(Trial.prototype, 'judge')
   atEndOfTest(() => judge.mockRestore())
   await succeeds(Import, logDir, file)
@@ -25,7 +25,7 @@ test('an import makes one trial for each partition', async () => {
 })
 
 test('a partition that has changed since its trial gets another', async () => {
-  const { file, root: logDir } = await usedTopic()
+  const { file, logDir } = await usedTopic()
   const path = join(logDir, 't-2', logFileName(0n))
   const open = PartitionAppender.open.bind(PartitionAppender)
   const opening = vi.spyOn(PartitionAppender, 'open').mockImplementationOnce((...args) => {

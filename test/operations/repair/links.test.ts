@@ -20,7 +20,11 @@ import { temporaryDir } from '../../support/dirs/temporary.ts'
 const LOG = '00000000000000000318.log'
 
 /** A log directory with a partition that is a link to a directory elsewhere, whose log ends inside a batch. */
-function linkedLogDir(): { readonly root: string; readonly link: string; readonly target: string } {
+function linkedLogDir(): {
+  readonly logDir: string
+  readonly link: string
+  readonly target: string
+} {
   const logDir = temporaryDir()
   writeFileSync(join(logDir, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
   const target = join(temporaryDir(), 'ledger-0')
@@ -29,7 +33,7 @@ function linkedLogDir(): { readonly root: string; readonly link: string; readonl
   const link = join(logDir, 'ledger-0')
   writeFileSync(join(target, 'partition.metadata'), 'version: 0\ntopic_id: ckmGzLGRTFqDZNZ2RXHV2A')
   symlinkSync(target, link)
-  return { root: logDir, link, target }
+  return { logDir, link, target }
 }
 
 function contents(dir: string): string[][] {
@@ -57,7 +61,7 @@ test.each([
 )
 
 test('recover of the root names the link, and follows it if it may', async () => {
-  const { root: logDir, target } = linkedLogDir()
+  const { logDir, target } = linkedLogDir()
   const before = contents(target)
   const refused = await runCommand(Recover, [logDir])
   expect(refused.exitStatus).toBe(2)

@@ -43,7 +43,7 @@ function opened(
     yield
   },
 ): {
-  root: string
+  logDir: string
   store: ReopeningMetadataStore
   snapshots: MetadataSnapshots
   grow: (name?: string, bytes?: number) => bigint
@@ -58,7 +58,7 @@ function opened(
     store.apply([{ kind: 'configure', resource: { type: 'group', name }, values }])
     return store.lastOffset + 1n
   }
-  return { root: logDir, store, snapshots, grow }
+  return { logDir, store, snapshots, grow }
 }
 
 it('a snapshot holds what the log before it holds', async () => {
@@ -107,7 +107,7 @@ it.each(['broker-4.1.0', 'releases/4.2.1', 'releases/4.4.0'])(
 )
 
 it('keeps two snapshots and the log after the older one', async () => {
-  const { root: logDir, store, snapshots, grow } = opened()
+  const { logDir, store, snapshots, grow } = opened()
   await snapshots.takeIfDue()
   expect(offsetsIn(logDir)).toEqual({ segments: [0n], snapshots: [] })
   const ends: bigint[] = []
@@ -124,7 +124,7 @@ it('keeps two snapshots and the log after the older one', async () => {
 })
 
 it('waits until the log has grown by the size of the last snapshot', async () => {
-  const { root: logDir, snapshots, grow } = opened()
+  const { logDir, snapshots, grow } = opened()
   grow('a')
   const end = grow('b')
   await snapshots.takeIfDue()
@@ -135,11 +135,7 @@ it('waits until the log has grown by the size of the last snapshot', async () =>
 
 it('writes none before the directories of deleted topics are gone, and changes do not wait for that', async () => {
   let finish: (() => void) | undefined
-  const {
-    root: logDir,
-    snapshots,
-    grow,
-  } = opened(function* () {
+  const { logDir, snapshots, grow } = opened(function* () {
     yield new Promise<void>((resolve) => (finish = resolve))
   })
   const end = grow()
@@ -153,7 +149,7 @@ it('writes none before the directories of deleted topics are gone, and changes d
 })
 
 it('reports a failure once, and removes nothing', async () => {
-  const { root: logDir, snapshots, grow } = opened()
+  const { logDir, snapshots, grow } = opened()
   const end = grow()
   const first = join(logDir, METADATA_DIR_NAME, '00000000000000000000.log')
   writeFileSync(first, readFileSync(first).fill(7, 150, 160))

@@ -51,13 +51,13 @@ class CountedSyncs extends ForwardingFileSystem {
 }
 
 function opened(config: ConfigProperties = {}): {
-  root: string
+  logDir: string
   logs: LogManager
   fs: CountedSyncs
 } {
   const logDir = temporaryDir()
   const fs = new CountedSyncs(diskFileSystem)
-  return { root: logDir, fs, logs: LogManager.open(logDir, { fs, configOf: () => config }) }
+  return { logDir, fs, logs: LogManager.open(logDir, { fs, configOf: () => config }) }
 }
 
 function append(log: Log): void {
@@ -69,7 +69,7 @@ function append(log: Log): void {
 const orders = { topic: 'orders', partition: 0 }
 
 it('checkpoints that are written from time to time wait for the disk in other threads', async () => {
-  const { root: logDir, logs, fs } = opened()
+  const { logDir, logs, fs } = opened()
   const { log } = logs.create(orders, TOPIC_ID)
   append(log)
   log.flush()
@@ -83,7 +83,7 @@ it('checkpoints that are written from time to time wait for the disk in other th
 })
 
 it('what is written at once takes the place of a checkpoint that waits for the disk', async () => {
-  const { root: logDir, logs } = opened()
+  const { logDir, logs } = opened()
   append(logs.create(orders, TOPIC_ID).log)
   await logs.checkpointHighWatermarksAsync()
   const written = Promise.all([logs.checkpointAsync(), logs.checkpointHighWatermarksAsync()])
@@ -115,7 +115,7 @@ it('a compaction waits for the disk in another thread', async () => {
 })
 
 it("a compaction may write the cleaner's checkpoint at once while that is written aside", async () => {
-  const { root: logDir, logs, fs } = opened({ 'cleanup.policy': 'compact' })
+  const { logDir, logs, fs } = opened({ 'cleanup.policy': 'compact' })
   const { log } = logs.create(orders, TOPIC_ID)
   for (let i = 0; i < 5; i++) append(log)
   log.roll()

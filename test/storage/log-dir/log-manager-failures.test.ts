@@ -67,7 +67,7 @@ class SmallDisk extends ForwardingFileSystem {
 
 interface Session {
   readonly disk: SmallDisk
-  readonly root: string
+  readonly logDir: string
   readonly clock: { now: bigint }
   readonly open: () => LogManager
 }
@@ -82,7 +82,7 @@ function session(): Session {
       now: () => clock.now,
       configOf: () => ({ 'segment.bytes': '1000' }),
     })
-  return { disk, root: logDir, clock, open }
+  return { disk, logDir, clock, open }
 }
 
 function append(log: Log, value: string, key = 'key'): void {
@@ -194,7 +194,7 @@ it('a mount of a root that was not closed finds offsets by the index', () => {
 
 describe('a partition directory', () => {
   it('that is gone is noticed at the next append, and opened again when it is back', () => {
-    const { root: logDir, clock, open } = session()
+    const { logDir, clock, open } = session()
     const manager = open()
     manager.create(ORDERS, TOPIC_ID)
     append(orders(manager), 'a')
@@ -214,7 +214,7 @@ describe('a partition directory', () => {
   })
 
   it.each(['first', 'last'])('that is copied back, its %s segment last, waits for all', (late) => {
-    const { root: logDir, clock, open } = session()
+    const { logDir, clock, open } = session()
     const manager = open()
     const { log } = manager.create(ORDERS, TOPIC_ID)
     for (const value of 'abc') append(log, value)
@@ -255,7 +255,7 @@ describe('a partition directory', () => {
 
   it('that is moved at any step of a compaction is opened again when it is back', () => {
     for (let moment = 0; ; moment++) {
-      const { root: logDir, clock, open } = session()
+      const { logDir, clock, open } = session()
       const manager = open()
       atEndOfTest(() => manager.abandon())
       const { log } = manager.create(ORDERS, TOPIC_ID)
@@ -277,7 +277,7 @@ describe('a partition directory', () => {
   })
 
   it('that is a symbolic link is offline, and the others are served', () => {
-    const { root: logDir, open } = session()
+    const { logDir, open } = session()
     const before = open()
     before.create(ORDERS, TOPIC_ID)
     before.close()
@@ -311,7 +311,7 @@ describe('a failed log that is opened again in steps', () => {
     { isFull = false } = {},
   ): void {
     for (let pauses = 1; ; pauses++) {
-      const { disk, open, root: logDir } = session()
+      const { disk, open, logDir } = session()
       const manager = open()
       manager.create(ORDERS, TOPIC_ID)
       for (const value of 'abcde') append(orders(manager), value)
@@ -378,7 +378,7 @@ describe('a directory in the place of one that is open', () => {
     ['.', 'a checkpoint', (manager) => manager.checkpointAsync()],
     ['.', 'a stop', (manager) => manager.close()],
   ])('%s is not changed by %s', async (name, _, change) => {
-    const { root: logDir, clock, open } = session()
+    const { logDir, clock, open } = session()
     const manager = open()
     atEndOfTest(() => manager.abandon())
     manager.create(ORDERS, TOPIC_ID)
@@ -395,7 +395,7 @@ describe('a directory in the place of one that is open', () => {
 })
 
 it('a log that was offline opens again without a change to the segments that its checkpoint trusts', async () => {
-  const { root: logDir, clock, open } = session()
+  const { logDir, clock, open } = session()
   const manager = open()
   const { log } = manager.create(ORDERS, TOPIC_ID)
   for (const value of 'abcde') append(log, value)
@@ -415,7 +415,7 @@ it('a log that was offline opens again without a change to the segments that its
 it.each([false, true])(
   'a deletion whose rename has failed is finished later (created again: %s)',
   (isAgain) => {
-    const { disk, root: logDir, open } = session()
+    const { disk, logDir, open } = session()
     const manager = open()
     append(manager.create(ORDERS, TOPIC_ID).log, 'a')
     vi.spyOn(disk, 'rename').mockImplementationOnce(() => {

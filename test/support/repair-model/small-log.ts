@@ -33,12 +33,12 @@ export const STEPS: Readonly<Record<string, (log: SmallLog) => Promise<void> | v
 
 /** A partition of a few regular records, and its model. */
 export class SmallLog {
-  readonly root: string
+  readonly logDir: string
   readonly dir: string
   readonly model: Model
 
   private constructor(logDir: string, model: Model) {
-    this.root = logDir
+    this.logDir = logDir
     this.dir = join(logDir, 't-0')
     this.model = model
   }
@@ -60,7 +60,7 @@ export class SmallLog {
   }
 
   copyTo(logDir: string): SmallLog {
-    cpSync(this.root, logDir, { recursive: true })
+    cpSync(this.logDir, logDir, { recursive: true })
     return new SmallLog(logDir, this.model.clone())
   }
 
