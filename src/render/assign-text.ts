@@ -100,8 +100,8 @@ function mapOf(
 }
 
 /**
- * Returns the topics of a step, sorted by name, each with its partition count as far as any
- * member's current or lost partitions show it.
+ * Returns the topics of a step, sorted by name, each with its partition count as far as the
+ * members' current or lost partitions show it.
  */
 function topicsOf({ members }: SimulatedStep): Map<string, number> {
   const topics = new Map<string, number>()
