@@ -23,14 +23,14 @@ const USERS = 'server/security/users'
 const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = [
   [
     'Commands check every length',
-    ['commands/hostile-folders', 'ends every command with an answer'],
+    ['commands/all/hostile-dirs', 'ends every command with an answer'],
     ['sources/objects/archive-memory', 'does not run out of a small heap'],
   ],
   ['Read-only commands never', [HERE, 'no command that looks at a log']],
   [
     'Commands write to the paths',
     [HERE, '%s changes nothing but'],
-    ['commands/restore/journal', 'an empty HOME puts no journal'],
+    ['commands/restore/cluster-journal', 'an empty HOME puts no journal'],
   ],
   ['A command that changes a partition', [HERE, '%s changes nothing but']],
   [
@@ -40,8 +40,8 @@ const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = 
   ],
   [
     'A new copy, export',
-    ['commands/private-copies', '%s is no more readable'],
-    ['commands/private-copies', '%s writes a file that is no more'],
+    ['commands/writers/file-modes', '%s is no more readable'],
+    ['commands/writers/file-modes', '%s writes a file that is no more'],
   ],
   ['Commands escape control', ['cli/control-characters', 'no command prints the control']],
   [
@@ -52,12 +52,12 @@ const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = 
   [
     'Messages show no password',
     ['cli/secrets', 'has a line for each flag'],
-    ['client/connecting', 'says that the endpoint refuses the client'],
+    ['kafka/client/connecting', 'says that the endpoint refuses the client'],
   ],
   ['Messages also hide a token', ['kafka/client/iam', 'hides what a broker repeats']],
   ['A login to Amazon MSK', ['kafka/client/iam', 'never falls back from']],
   ['A request never goes around', ['base/platform/http-routes', 'fails at the proxy']],
-  ['An address with `SSL://`', ['client/tls-protocol', 'nothing is sent to']],
+  ['An address with `SSL://`', ['kafka/client/tls-protocol', 'nothing is sent to']],
   [
     'A listener on any address',
     [ACCESS, 'any address but loopback'],

@@ -37,7 +37,7 @@ it.each([0, Infinity])(
 
 /** Lets a function change the responses for the topic `bad`, or fail for them. */
 function tamper(change: (data: PartitionData) => PartitionData) {
-  const take = Reflect.get(PartitionCopy.prototype, 'take')
+  const take = Reflect.get(PartitionCopy.prototype, 'applyResponse')
   const spy = vi.spyOn(PartitionCopy.prototype, 'applyResponse').mockImplementation(function (
     this: PartitionCopy,
     data,
