@@ -32,12 +32,14 @@ export function alreadyEncodedError(part: Part): Mismatch {
 
 /**
  * Throws Mismatch for a key or value that is most likely encoded already. If it only may be,
- * records a guess, which becomes a note to the user.
+ * records a guess, which becomes a note to the user. The serializer's `kinds` are the sorts of
+ * value that its schema accepts.
  *
  * @param frame The magic byte and schema id that are written before each value.
  *
- * @param layout The roles of the input's columns. Undefined for a plain line, in which
- * `{"base64":"…"}` does not stand for stored bytes.
+ * @param layout The roles of the input's columns. Its `isPrinted` says that the rows look like the
+ * output of `read` or `export`. Undefined for a plain line, in which `{"base64":"…"}` does not
+ * stand for stored bytes.
  */
 export function checkNotEncoded(
   given: GivenValue,
@@ -48,6 +50,7 @@ export function checkNotEncoded(
 ): void {
   const wrapped = findWrapped(given.json)
   const bytes = wrapped ?? findInText(given.json, frame)
+  // A record that names its type in `keyType` or `valueType` was decoded when it was printed.
   if (bytes === undefined || given.typeAt(ROOT) !== undefined) return
   const hasSameId = bytes.subarray(0, frame.length).equals(frame)
   // Arbitrary bytes can look like a schema id too, so a schema that accepts bytes needs more
@@ -62,6 +65,7 @@ export function checkNotEncoded(
     throw alreadyEncodedError(part).withHint(
       `if the ${part} is meant as it is, add --already-decoded`,
     )
+  // Weaker evidence gives only a note. A zero after the magic byte means a schema id below 2^24.
   if (isSuspect || (isPrinted && (isUnexpected || (bytes[1] === 0 && looksEncoded(bytes)))))
     given.guess(`encoded ${part}`, ROOT, () => `may be encoded already; if so, ${adviceFor(part)}`)
 }

@@ -67,10 +67,12 @@ export class Cells {
   }
 
   /**
-   * Returns a fast test for the cells of a type that {@link jsonOf} would neither change nor learn
-   * from, or undefined if the type has no such test.
+   * Returns a fast test for the plain cells of a type, which are those that {@link jsonOf} would
+   * neither change nor learn from. Returns undefined if the type has no such test.
    */
   findPlain(kinds: readonly TextKind[]): PlainCells | undefined {
+    // `jsonOf` tries the kinds in order, so the first one decides. It converts nothing to `null` or
+    // to `word`, which is a string of a fixed form, such as an enum's symbol.
     const [first, ...others] = kinds.filter((kind) => kind !== 'null' && kind !== 'word')
     if (takesText(kinds)) return first === undefined || first === 'string' ? TEXTS : undefined
     if (first === undefined) return WORDS
@@ -96,6 +98,7 @@ export class Cells {
     return JSON.stringify(cell)
   }
 
+  /** Returns the text as JSON of one kind, or undefined if the text is not of that kind. */
   #as(
     kind: Exclude<TextKind, 'string'>,
     text: string,
