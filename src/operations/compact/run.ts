@@ -140,6 +140,8 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
           recordsAfter: counter.records,
         }
       }
+      // The run on the disk reuses the counts from the run in memory. `takesKept` says that the
+      // pass removes records which the topic's own configs would keep.
       const removes = cleaned !== null && cleaned.recordsAfter < cleaned.recordsBefore
       return {
         ...outcome,

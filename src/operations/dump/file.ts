@@ -142,6 +142,7 @@ function* dumpBatches(
     }
     if (item.kind === 'tail') {
       yield text(format.tail(item.bytes, target))
+      // An incomplete last batch is not reported if it may be an append in progress.
       if (item.isDamage || !isBeingWritten) yield { kind: 'problem', error: item.error }
       continue
     }
@@ -152,6 +153,7 @@ function* dumpBatches(
       for (const piece of format.batch(decodedItem, target, options)) yield text(piece)
     } catch (error) {
       if (!isDataError(error)) throw error
+      // The records cannot be printed, so the batch's header is printed alone, marked as invalid.
       if (skipDamaged && !asKafka) {
         yield* textPieces(
           format.batch({ ...item, valid: false }, target, { ...options, deep: false }),

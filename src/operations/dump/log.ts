@@ -1,6 +1,10 @@
 /**
  * Walks the batches of one `.log` file or KRaft snapshot for the `dump` command. It decides which
  * batches are shown and what is reported as damage, and leaves the text to the caller.
+ *
+ * `LogWalk` reports three kinds of event: `batch` is an intact batch, `damaged` is a batch that has
+ * a header but fails a check, and `unreadable` is a range of bytes that is no batch. A batch's
+ * claim is what its header says about its offsets, which no checksum confirms.
  */
 import { basename, dirname } from 'node:path'
 import {
@@ -136,6 +140,8 @@ export function* dumpLog(
   const unprovenIn = (event: DamagedBatch | UnreadableRange): Iterable<Batch> =>
     options.unproven === true ? unprovenBatches(file, event) : []
   const segment = offsetOfFileName(basename(path))
+  // `headerCheck` finds misplaced batches, which are shown as unproven. `rangeCheck` verifies the
+  // offsets that decide whether a batch is in the range.
   const headerCheck =
     options.unproven === true &&
     options.isBaseGuessed !== true &&
@@ -148,6 +154,8 @@ export function* dumpLog(
   const file = fs.open(path, 'read')
   const size = file.size()
   const end = Math.min(size, options.maxBytes ?? size)
+  // These are the offset and the byte position that follow the last intact batch whose offsets were
+  // accepted.
   let nextOffset: bigint | undefined
   let nextPosition = 0
   const walk = new LogWalk(file, {
@@ -167,11 +175,15 @@ export function* dumpLog(
         const isIncomplete = problem.kind === 'incomplete'
         // The batch is only cut off by `maxBytes`, which is not damage.
         if (isIncomplete && end < size) return
+        // `next` is 'batch' if an intact batch follows the unreadable bytes. If none does, a live
+        // writer may still be appending them, and they are not searched for records.
         const isAppend = options.isBeingWritten === true && next !== 'batch'
         for (const unproven of isAppend ? [] : unprovenIn(event)) {
           const at = unproven.place.position ?? position
           yield { kind: 'batch', position: at, batch: unproven, valid: false, unproven }
         }
+        // An incomplete batch ends the dump as a torn tail, unless an intact batch follows and the
+        // options ask to continue there.
         if (isIncomplete && (next !== 'batch' || !skipDamaged)) {
           const isDamage = next === 'batch'
           yield { kind: 'tail', bytes: end - position, error: problem.error, isDamage }
@@ -197,6 +209,8 @@ export function* dumpLog(
             error: new CorruptBatchError(`a batch's ${problem.text}`, batch.place),
           }
           if (!skipDamaged) return
+          // Offsets that are only in doubt are still used below. Offsets that are certainly wrong
+          // cannot place the batch in the range, so it is shown only if it is misplaced.
           if (problem.kind !== 'doubt') {
             const whole = walk.whole(batch)
             const misplaced = misplacementOf(headerCheck, whole, place, before)
@@ -220,7 +234,11 @@ export function* dumpLog(
       }
       const codec = codecProblem(batch)
       if (codec === undefined && (kind === 'batch' || showInvalid)) {
+        // A compressed legacy batch has its first offset inside, so even its header needs all its
+        // bytes.
         const needsAll = options.whole || (batch instanceof LegacyBatch && batch.isCompressed)
+        // A legacy or v2 batch that the walk rejected only for its magic byte counts as valid if
+        // its checksum is correct.
         const valid = kind === 'batch' || (event.problem.kind === 'magic' && walk.isIntact(batch))
         const dumpedBatch = needsAll ? walk.whole(batch) : batch
         const place = { segment: segment ?? 0n, end: walk.position }

@@ -91,6 +91,10 @@ export function* dumpSource(
    * range.
    */
   const lossesFromByDir = new Map<string, bigint>()
+  /**
+   * Yields the output of one file (its pieces: text, problems and pauses), after the separator.
+   * `part` has the options that differ from file to file.
+   */
   function* pieces(
     fileFs: FileSystem,
     target: DumpTarget,
@@ -134,6 +138,10 @@ export function* dumpSource(
   const planOfListing = weaklyMemoized((listed: ListedPartition) =>
     planOf(listed, dumpTargetsIn(listed.fs, listed.displayPath)),
   )
+  /**
+   * Returns the function that dumps a file of this partition. It leaves out files that are outside
+   * the range, and calls `pieces` for the others.
+   */
   function piecesIn(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
     if (search !== undefined) lossesFromByDir.set(partition.dir, search.lossesFrom)
     const recordDecoder =
@@ -150,6 +158,10 @@ export function* dumpSource(
       if (note !== undefined) source.note(note)
     }
   }
+  /**
+   * Names the files of a partition that must be pinned: all of them, or only those that the range
+   * concerns.
+   */
   const needed: NeededFiles = (listed) => {
     const { targets, search } = planOfListing(listed)
     if (search === undefined) return [...listed.fs.filesOf({}), ...targets.map(({ name }) => name)]
@@ -176,6 +188,7 @@ export function* dumpSource(
         return plan.targets.map((target) => ({
           name: target.name,
           pieces: () => piecesOf(target),
+          // The second read only confirms damage, so it does not decode the records.
           reread: () => piecesOf(target, { recordDecoder: undefined }),
         }))
       })
@@ -205,8 +218,8 @@ export function* dumpSource(
     )
   } else if (range !== undefined && dumpedFileCount === 0 && !hasProblem)
     source.note('no batch is in this range')
-  // The survey records which files the named paths lack. A path that cannot be resolved was already
-  // reported above.
+  // The survey records which files the named paths lack. `source.chosen` holds the resolved paths
+  // that the command reads. A path that cannot be resolved was already reported above.
   const chosen = readOrOmit(source.omissions.add, () => source.chosen)
   if (chosen !== undefined) readOrOmit(source.omissions.add, () => survey(source, 'files'))
   for (const found of chosen ?? [])
