@@ -37,6 +37,8 @@ export async function askLeaders<T>(
     const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
     const failed = new Map<TopicPartition, KafkatsError>()
     const fromLeader = async ([leader, own]: [number, TopicPartition[]]): Promise<void> => {
+      // The partitions without a leader are grouped under the id -1, and no broker is asked about
+      // them.
       const resultOf = leader < 0 ? undefined : await ask(leader, own).catch(failureOfAll)
       for (const place of own) {
         const result = resultOf?.(place) ?? undescribed.get(place.topic)

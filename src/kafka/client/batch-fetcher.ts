@@ -65,6 +65,7 @@ export class BatchFetcher {
   #mayStartLater: boolean
   /** The epoch of the leader whose log is known to agree with what was read. */
   #agreedEpoch: number | undefined
+  /** The events of the current response that have not been returned yet. */
   #ready: Iterator<FetchEvent> | undefined
   /**
    * Returns the event, or throws the error, at which {@link passFetched} stopped. The next read
@@ -72,7 +73,9 @@ export class BatchFetcher {
    */
   #deferredEvent: (() => FetchEvent) | undefined
   #prefetch: Prefetch | undefined
+  /** Whether the prefetch was sent by {@link fetchEarly}, before this partition's turn. */
   #isEarly = false
+  /** Whether {@link refresh} has been called since the last response was consumed. */
   #isRefreshed = false
   #emptyResponseCount = 0
 
@@ -94,6 +97,10 @@ export class BatchFetcher {
     return this.#hasAll && this.#ready === undefined
   }
 
+  /**
+   * Whether the whole range has been fetched. Unlike {@link isAtEnd}, this is also true while some
+   * of its batches have not been returned.
+   */
   get #hasAll(): boolean {
     const { endOffset } = this.range
     return endOffset !== undefined && this.#position.offset >= endOffset
@@ -229,6 +236,7 @@ export class BatchFetcher {
     return this.next()
   }
 
+  /** Whether one response reaches the offset up to which this fetcher waits for records. */
   #holdsAll({ data: { records } }: Fetched): boolean {
     const last = Buffer.isBuffer(records) ? wholeBatches(records).at(-1) : undefined
     return last !== undefined && last.lastOffset + 1n >= this.#waitsUntil
@@ -237,6 +245,7 @@ export class BatchFetcher {
   #eventsOf({ data, leaderEpoch, outside, mayBeCut }: Fetched): Iterable<FetchEvent> {
     const position = this.#position
     const asked = position.offset
+    // `outside` is the leader's offset range, which is looked up after OFFSET_OUT_OF_RANGE.
     if (outside !== undefined) return this.#handleOutOfRange(outside, leaderEpoch)
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
@@ -246,8 +255,11 @@ export class BatchFetcher {
     this.#agreedEpoch = leaderEpoch
     const records = Buffer.isBuffer(data.records) ? data.records : Buffer.alloc(0)
     const batches = wholeBatches(records)
+    // The size limit of the fetch may have left no room for a whole batch of this partition, so the
+    // fetch is repeated.
     if (batches.length === 0 && mayBeCut) return []
     if (records.length === 0) {
+      // A followed partition stops waiting, and only polls from now on.
       if (this.#isFollowing) this.#waitsUntil = 0n
       else if (++this.#emptyResponseCount === EMPTY_RESPONSES)
         throw noRecordsReturned(this.name, asked)

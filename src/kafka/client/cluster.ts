@@ -307,6 +307,8 @@ export class Cluster {
       const problem = isMissing ? 'has no topic' : 'does not describe the topic'
       throw refusal(errorName(errorCode), `${this.bootstrap} ${problem} ${topic}`)
     }
+    // A new id means that the topic was deleted and created again. A broker without topic ids
+    // returns the zero id, which shows nothing.
     if (topicId !== ZERO_UUID && !this.outlivesTopics) {
       if ((this.#topicIds.get(topic) ?? topicId) !== topicId) {
         throw new BrokerRefusedError(`the topic ${topic} was deleted and created again meanwhile`)

@@ -27,6 +27,10 @@ export class ConsumerPosition {
    * begin before the requested offset.
    */
   #isFirst = true
+  /**
+   * The leader epochs of the batches that were read, each with the position at which it began, in
+   * offset order.
+   */
   #epochs: { readonly epoch: number; readonly startOffset: bigint }[] = []
   #lastEpoch: number | undefined
 
@@ -120,6 +124,8 @@ export class ConsumerPosition {
     highWatermark: bigint,
   ): CorruptBatchError | undefined {
     const { lastOffset } = batch
+    // The batch must not overlap what was read, must end below the high watermark unless it
+    // continues without a gap, and must not be contradicted by the batch after it.
     const isPossible =
       this.#follows(batch) &&
       (lastOffset < highWatermark || this.#continues(batch)) &&

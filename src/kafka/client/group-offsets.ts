@@ -65,6 +65,8 @@ async function readOnce(cluster: Cluster, seen: Set<string>): Promise<GroupCommi
   const { groups, failures, offline, mayHaveOthers } = await listClusterGroups(cluster)
   const unknown = new Map<string, KafkatsError>()
   const located: Pick<GroupWithCoordinator, 'groupId' | 'coordinator'>[] = [...groups.values()]
+  // The coordinator of a group that was seen before, but that no broker lists now, is looked up by
+  // the group's id.
   const unlisted = mayHaveOthers ? [...seen].filter((id) => !groups.has(id)) : []
   for (const id of groups.keys()) seen.add(id)
   await mapInChunks(unlisted, async (groupId) => {
