@@ -79,6 +79,8 @@ export function hintFor(file: string | undefined, hint: Advice, context: HintCon
  */
 export function finishHint(error: KafkatsError, context: ErrorContext): void {
   const { file, hintParts } = error
+  // Only the first call finds `hintParts`, because it clears them, so the replica hint is added
+  // once.
   const replicaHint = hintParts && context.replicaHint
   const needsReplica = hintParts?.some((part) => typeof part !== 'string' && part.needsReplica)
   const own = needsReplica === true && replicaHint !== undefined ? undefined : adviceOf(error)

@@ -70,6 +70,7 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * disk.
    */
   readonly #others = new Set<string>()
+  /** The directories that `noteLock` has already checked. */
   readonly #noted = new Set<string>()
 
   constructor(options: DryRunOptions, disk: FileSystem = diskFileSystem) {
@@ -101,6 +102,8 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
   #obstacleIn(dir: string, brokerIsStopped: boolean): string | undefined {
     const disk = this.below
     const hasWriter = this.hasWriter(dir)
+    // `dir` is not a log directory. A writer that holds the whole log directory above it is
+    // reported for that directory instead.
     if (!this.#logDirs.has(dir)) {
       const isAlone = hasWriter && this.#logDirs.get(dirname(dir)) === undefined
       return isAlone ? `${dir} is being written, so the real run has to wait` : undefined
@@ -212,6 +215,7 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
 
   entries(dir: string): DirEntries | undefined {
     const absolute = resolve(dir)
+    // A pinned directory offers no typed entries, so the caller falls back on `list` and `stat`.
     if (this.#pinnedDir(absolute) !== undefined) return undefined
     const entries = this.below.entries?.(dir)
     if (entries?.has(PARTITION_LOCK_NAME) !== true || !this.#logDirs.has(absolute)) return entries

@@ -44,6 +44,7 @@ const BLANK_INDEX_BYTES = 24
 /** Matches the names of files that exist only while a writer's step is in progress. */
 const TEMPORARY_NAME = /\.(?:deleted|cleaned|tmp|part)$/
 
+/** The names in a directory, without the lock files: its regular files, and the other entries. */
 interface Listing {
   readonly files: readonly string[]
   readonly others: readonly string[]
@@ -165,6 +166,8 @@ function withoutSwaps(
   const isReplaced = (name: string): boolean => {
     const base = offsetOfFileName(name)
     if (range === undefined || base === undefined) return false
+    // The swap replaces the files of its first segment, except the producer snapshot at that
+    // offset.
     if (base === range.from) return !name.endsWith(SNAPSHOT_SUFFIX)
     return base > range.from && base < range.to
   }

@@ -20,6 +20,8 @@ export function writtenSizeOf(fs: FileSystem, path: string, maxSize: number): nu
 }
 
 function findEnd(fs: FileSystem, path: string, maxSize: number): number {
+  // `last` is the start of the last batch that fits into `maxSize`, and `end` is the end of that
+  // batch.
   let last: GoodEnd | undefined
   let end: GoodEnd = { position: 0, nextOffset: 0n }
   for (const { baseOffset, lastOffset, sizeInBytes } of uncheckedHeaders(fs, path)) {

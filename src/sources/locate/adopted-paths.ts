@@ -82,6 +82,8 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   const named = new Set(dirs)
   const taken = source.replicas().filter(({ best }) => named.has(best?.path.displayPath ?? ''))
   const replacements = replacementsOfDamaged(source, taken, acceptLoss)
+  // A replica whose `keptStartOffset` is above its own log start has missed a deletion of records
+  // that other replicas show.
   const stale = taken
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
@@ -99,6 +101,7 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   }
 }
 
+/** Returns the logs that are gone entirely, and the offsets that the adopted logs lack. */
 function absencesIn(source: Source, isAdopted: (dir: string) => boolean): LogAbsence[] {
   const inLogs = source
     .best()
@@ -160,6 +163,10 @@ function holdsAllOf(other: RankedReplica, best: RankedReplica): boolean {
   )
 }
 
+/**
+ * Returns the error for offsets that are lost between two segments, or else for the first damaged
+ * batch. Returns undefined for an intact replica.
+ */
 function firstDamageOf(replica: RankedReplica): KafkatsError | undefined {
   const path = pathToRead(replica)
   const lost = new MissingOffsets(path)

@@ -34,8 +34,8 @@ export interface PartitionDir {
   /** Whether a program is known to compact the log, even if no checkpoint says so. */
   readonly isCleaned?: boolean | undefined
   /**
-   * Whether the user has picked individual segments, so that the offsets outside them do not count
-   * as lost.
+   * Whether the log consists of segment files that the user has picked, so that a gap between them
+   * may be a file that was left out, and does not count as lost.
    */
   readonly isChosen?: boolean | undefined
 }

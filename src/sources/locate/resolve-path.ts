@@ -107,6 +107,7 @@ export interface FilePath {
 
 /** A log directory, or any directory of partition directories. */
 export interface LogDirPath {
+  /** `data-root` is the tag of a log directory. */
   readonly kind: 'data-root'
   readonly dir: string
   readonly displayPath: string
@@ -147,11 +148,12 @@ const HINT =
  * that the checkpoints and the lock of that log directory apply.
  *
  * Throws NotAPartitionError for a path that does not exist or is none of the three kinds.
+ *
  * @param nodes the cache of node layouts that all paths of a command share
  * @param namedPaths all paths of the command
- * @param isOther says whether an unfinished write, which a journal in the directory records,
- * concerns only topics that the command does not read. By default, a directory with any unfinished
- * write is refused.
+ * @param isUnrelatedJournal says whether an unfinished write, which a journal in the directory
+ * records, concerns only topics that the command does not read. By default, a directory with any
+ * unfinished write is refused.
  */
 export function resolvePath(
   path: string,
@@ -176,6 +178,8 @@ export function resolvePath(
   if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
   const looksLikePartition = parsePartitionDir(basename(absolute)) !== undefined
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
+  // The directory has neither a segment nor a broker's files, such as `meta.properties`. It is a
+  // log directory only if one of its partition directories has files.
   if (!isLogDir(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partition()
     refuseUnfinishedAmong(fs, { dir: absolute, displayPath }, names, isOther)
@@ -329,7 +333,7 @@ function findGzipHint({ fs, dir, displayPath, hasLog }: PartitionPath): string |
   return `to read its gzipped segments, name them: ${pattern}; "gunzip ${pattern}" unpacks them in place`
 }
 
-/** A file or a directory. */
+/** A file or a directory that exists, after its symbolic links were followed. */
 interface Found {
   readonly absolute: string
   readonly displayPath: string
@@ -377,6 +381,8 @@ function followLink(fs: FileSystem, path: string, link: string): Found {
   const stat = fs.stat(real)
   if (stat?.isFile === true) return { absolute: real, displayPath: real, isFile: true }
   if (stat?.isDirectory !== true) throw missing(path, 'neither a directory nor a regular file')
+  // The link keeps its own name if it is in a log directory, or if it is named like a partition and
+  // its target is in none.
   const isNamed = parsePartitionDir(basename(link)) !== undefined
   const keepsName =
     logDirOf(fs, link) !== undefined || (isNamed && logDirOf(fs, real) === undefined)
@@ -489,10 +495,14 @@ function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoErro
   }
 }
 
+/** Whether a directory has a wanted name. A directory that cannot be listed may have one. */
 function mayHold(names: ReturnType<typeof namesIn>, isWanted: (name: string) => boolean): boolean {
   return names instanceof StorageIoError || names.some(isWanted)
 }
 
+/**
+ * Whether the entry `name` is a partition directory that has, or may have, any file of a partition.
+ */
 function holdsFiles(fs: FileSystem, logDir: string, name: string): boolean {
   const dir = join(logDir, name)
   return (

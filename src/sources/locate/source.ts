@@ -3,7 +3,12 @@
  *
  * Three terms recur. A path is named if the user gave it. A partition is chosen if it matches the
  * topics and the partition number that the user asked for. The best replica of a partition is the
- * one that is read when the log directories of a cluster are named (sources/locate/cluster/replicas.ts).
+ * one that is read when the log directories of a cluster are named
+ * (sources/locate/cluster/replicas.ts).
+ *
+ * A resolved path is a `file`, a `partition` directory or a `data-root`, which is a log directory.
+ * The views of the paths narrow step by step: `named` has all of them, `chosen` only the chosen
+ * partitions, and `best` one replica of each. `logs` and `partitions` flatten `best` into a list.
  *
  * A source also carries the command's notes, which are messages that do not affect the exit status,
  * and its omissions, which are the parts of the source that the answer lacks (sources/omission.ts).
@@ -348,6 +353,8 @@ export class Source implements TopicChoice {
   best(): readonly ResolvedPath[] {
     const { chosen, allReplicas } = this
     const keyOf = ({ dir, name }: PartitionPath): string => (allReplicas ? dir : name)
+    // Each cluster's best replicas are removed from this map as they are handed out, so that a
+    // later replica of the same partition finds none and is dropped.
     const left = new Map(
       this.clusters.map((each) => [each, new Map(this.#bestIn(each).map((it) => [keyOf(it), it]))]),
     )
@@ -358,6 +365,7 @@ export class Source implements TopicChoice {
       const partitions = partitionsAt(found).flatMap((each) => {
         const replica = ofCluster.get(keyOf(each))
         ofCluster.delete(keyOf(each))
+        // A log that is not named like a partition (number -1) has no replicas, and always stays.
         return replica ?? (allReplicas || each.partition < 0 ? each : [])
       })
       return { ...found, partitions }
@@ -401,6 +409,7 @@ export class Source implements TopicChoice {
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
     if (this.#skipsInternal) this.#reportInternal(logs)
+    // The files that form one log count as a single replica, which their first file stands for.
     const distinct = logs.map((each) => each.joined?.log.placed[0].file ?? each)
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
     if (this.topics?.isSeveral === true)
@@ -619,8 +628,8 @@ export class Source implements TopicChoice {
   }
 
   /**
-   * Closes the kept resources, and returns the omissions that have not been reported. The caller
-   * must turn them into its exit status or its rejection.
+   * Closes the resources that {@link keep} has opened, and returns the omissions that have not been
+   * reported. The caller must turn them into its exit status or its rejection.
    */
   close(): readonly Omission[] {
     for (const each of this.kept?.splice(0) ?? []) each.close()
@@ -712,6 +721,10 @@ export class Source implements TopicChoice {
     )
   }
 
+  /**
+   * Returns the ranked replicas of the chosen partitions, and records an omission for each replica
+   * that could not be read.
+   */
   #replicasIn(cluster: ClusterPaths): readonly PartitionReplicas[] {
     const topics = this.topics?.chosenOf(cluster.topicNames)
     const all = topics?.flatMap((topic) => cluster.replicas(topic)) ?? cluster.replicas()
@@ -726,6 +739,10 @@ export class Source implements TopicChoice {
     return this.#takenOf(cluster, this.#replicasIn(cluster))
   }
 
+  /**
+   * Returns the path to read for the best replica of each partition. Deleted topics that the user
+   * has not named are left out, unless all replicas are wanted.
+   */
   #takenOf(cluster: ClusterPaths, all: readonly PartitionReplicas[]): readonly PartitionPath[] {
     if (this.allReplicas) return all.flatMap(({ best }) => best?.path ?? [])
     return all.flatMap((each) =>
@@ -840,6 +857,8 @@ export class Source implements TopicChoice {
   /** The chosen partitions at a path. */
   #chosenAt(found: ResolvedPath): readonly PartitionPath[] {
     const { topics } = this
+    // A partition that the user has named by its own path is read even if it is internal. Only the
+    // metadata log may still be left out.
     if (this.#skipsInternal && found.kind !== 'data-root')
       return isOfMetadataLog(found) && this.#skipsMetadataLog ? [] : partitionsAt(found)
     return partitionsAt(found).filter(

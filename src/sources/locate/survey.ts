@@ -146,6 +146,8 @@ const absentPartitions: Finder = (source, survey) => {
     .flatMap((it) => it.absentPartitions())
     .filter(({ name }) => !here.has(name))
   const candidates = isWhole ? distinct([...absent, ...onOtherDisks(source, survey, layouts)]) : []
+  // An absent partition becomes an omission of the first need that selects it. The other chosen
+  // ones get only a note.
   const omitted = new Set<string>()
   const omissions = (isWhole ? (survey.needs ?? [needOfNodes(source)]) : []).flatMap((need) => {
     const needed = candidates.filter((each) => !omitted.has(each.name) && need.isNeeded(each))
@@ -370,6 +372,8 @@ function onOtherDisks(
   { needsEveryReplica = allReplicas }: Survey,
   layouts: readonly NodeLayout[],
 ): readonly AbsentPartition[] {
+  // A partition that is present at one of these paths is not missed on another disk. If every
+  // replica is needed, another broker's log directory does not count.
   const standIns = named.filter(({ kind }) => !needsEveryReplica || kind !== 'data-root')
   const here = new Set(wholePartitionsIn(standIns).map(({ name }) => name))
   const inClusters = clusters.flatMap(({ nodes, layout }) =>

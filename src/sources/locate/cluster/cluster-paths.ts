@@ -159,6 +159,10 @@ export class ClusterPaths {
     return new Set(Array.from(this.metadataChoice.conflicts.keys(), ({ path }) => path.dir))
   }
 
+  /**
+   * Moves the copies of the metadata log whose history conflicts with the chosen copy to the end of
+   * the ranking.
+   */
   #withChosenHistory(found: PartitionReplicas): PartitionReplicas {
     const others = this.#otherHistories
     const replicas = ranked(found.replicas, [({ path }) => Number(!others.has(path.dir))])

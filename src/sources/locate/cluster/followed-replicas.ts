@@ -57,6 +57,7 @@ export class FollowedReplicas {
    * if `state` differs, which describes its first and last segment and its high watermark.
    */
   readonly #seen = new Map<string, { readonly state: string; readonly replica: SeenReplica }>()
+  /** The topic ids that any replica has had so far. */
   readonly #seenIds = new Set<string | undefined>()
   /**
    * The topic ids that had been seen when the reader arrived at its current topic id. Any other id
@@ -97,10 +98,14 @@ export class FollowedReplicas {
     const lead = this.#lead
     this.#lead = undefined
     if (newer !== undefined || best === undefined || own === undefined) return (newer ?? best)?.path
+    // The reader's replica has caught up with the previous lead, or there was none. The present
+    // lead is remembered for the next comparison.
     if (lead === undefined || !isAhead(lead, reachOf(own))) {
       this.#lead = { ...reachOf(best), atMs }
       return undefined
     }
+    // The reader's replica is still behind. Within one epoch, its checkpointed high watermark may
+    // only be late, so it gets more time.
     const mayLag = this.#isCommitted && lead.epoch === own.lastEpoch
     if (!mayLag || atMs >= lead.atMs + CHECKPOINT_LAG_MS) return best.path
     this.#lead = lead
@@ -117,6 +122,10 @@ export class FollowedReplicas {
     return (newer ?? best)?.path
   }
 
+  /**
+   * Reads all replicas, and returns the reader's `own`, the `best` of those that are ahead of it,
+   * and a replica of a `newer` topic with the same name.
+   */
   #compare(
     read: ReadSoFar,
     reachOf: (replica: SeenReplica) => LogReach,

@@ -60,6 +60,8 @@ export function startAfterDeletions(replica: ReplicaLog, all: readonly ReplicaLo
   if (all.every((each) => each.logStartOffset <= logStartOffset)) return logStartOffset
   // A log start beyond the log end comes from a damaged checkpoint, and is ignored.
   const sound = all.filter((each) => each.path.hasLog && each.logStartOffset <= each.logEndOffset)
+  // A replica outside the ISR starts no earlier than the lowest start of the in-sync replicas, from
+  // which the cluster served records.
   const inSync = isr === 'out' ? sound.filter((each) => each.isr === 'in') : []
   const [served] = inSync.map(recordedStart).sort((a, b) => (a < b ? -1 : 1))
   // Replicas of an older epoch are ignored. After an unclean election, the offsets that they have

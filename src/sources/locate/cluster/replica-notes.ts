@@ -1,6 +1,8 @@
 /**
  * Words the notes that a command prints when it reads the log directories of a cluster and takes
- * only the best replica of each partition (sources/locate/cluster/replicas.ts).
+ * only the best replica of each partition (sources/locate/cluster/replicas.ts). A replica's
+ * `keptStartOffset` is its log start offset after the deletions of records that other replicas
+ * show.
  */
 import { dirname } from 'node:path'
 import { METADATA_TOPIC } from '../../../kafka/internal-topics/metadata/metadata-log.ts'

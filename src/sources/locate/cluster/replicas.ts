@@ -101,6 +101,8 @@ export function rankReplicas(
     })
   const id = currentTopicId(found, known?.topicId)
   const all = found.map((each) => ({ ...each, isOfOtherTopic: (each.topicId ?? id) !== id }))
+  // The metadata's ISR applies only if the current topic on the disks is the one that the metadata
+  // knows.
   const states = (id ?? known?.topicId) === known?.topicId ? known?.partitions : undefined
   return [...Map.groupBy(all, ({ path }) => path.partition)]
     .flatMap(([number, own]) => {
@@ -143,6 +145,8 @@ function inOrder(replicas: readonly RankedReplica[]): readonly RankedReplica[] {
   ])
   const [first] = all
   if (first === undefined || first.path.topic === METADATA_TOPIC) return all
+  // If replicas with the same end differ in size, the first one may lack offsets in the middle. The
+  // first intact one then moves to the front.
   const rivals = all.filter((each) => haveSameEnd(each, first) && each.end !== 'damaged')
   if (first.end === 'damaged' || rivals.every(({ bytes }) => bytes === first.bytes)) return all
   // The search reads the end of every segment, so it stops at the first replica that is proven to be intact.

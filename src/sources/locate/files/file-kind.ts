@@ -114,6 +114,7 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
   if (first?.kind === 'batch')
     return ifIntact(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
   if (suffix !== undefined) return suffix
+  // Damage that is followed by an intact batch is the start of a damaged segment.
   if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
   // A file of only zeros is unknown. A shorter one may be a truncated batch at offset 0, which
   // begins with zeros up to the last byte of its length field.
@@ -204,6 +205,8 @@ function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
     const time = entry.readBigInt64BE()
     return time >= TIMES.first && time <= TIMES.last ? time : 0n
   }
+  // Gives the offset of the abort marker in an entry of a transaction index. An implausible entry
+  // gives 0, like an implausible time above, which fails the test for rising fields.
   const markerOf = (entry: Buffer): bigint => {
     const [first, last] = [entry.readBigInt64BE(10), entry.readBigInt64BE(18)]
     return entry.readInt32BE() === 0 && first >= 0n && first <= last ? last : 0n

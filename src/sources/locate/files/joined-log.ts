@@ -43,6 +43,7 @@ export interface PlacedFile extends OffsetSpan {
   readonly file: SegmentFile
 }
 
+/** The files of one directory, divided by whether they have a place in one log. */
 export interface Arrangement {
   /** The files that overlap no other, in the order of their offsets. */
   readonly placed: readonly PlacedFile[]
@@ -63,6 +64,8 @@ export function arrangeByOffset(files: readonly SegmentFile[]): Arrangement {
     .filter((file) => standaloneFileOf(file)?.hasOffset !== false)
     .map((file) => ({ file, from: file.segment, to: lowest(endOf(file), limitOf(file)) }))
     .sort((a, b) => Number(a.from - b.from) || Number(b.to - a.to))
+  // A run is a group of files that overlap one another, so a file that fits is a run by itself. An
+  // empty file inside another's offsets joins no run.
   const runs: PlacedFile[][] = []
   let end = 0n
   for (const each of all) {
@@ -220,6 +223,7 @@ export class JoinedLog {
       const gap = { from: each.to, to: placed[at + 1]?.from ?? each.to }
       if (gap.from >= gap.to) return []
       const lastOwn = highest(each.from, each.to - 1n)
+      // A segment in the directory that was not named begins inside the gap.
       if (countUpTo(beside, gap.to - 1n) > countUpTo(beside, lastOwn)) return gap
       // The cleaner leaves empty segments at the start of a log.
       if (at < firstWithBatches) return []
@@ -227,6 +231,10 @@ export class JoinedLog {
     })
   }
 
+  /**
+   * Finds the directory that holds all the files. If some are standalone, a virtual directory is
+   * mounted that has them and the unnamed segments which fit between them.
+   */
   #findWhole(): PartitionPath {
     const fs = this.#fs
     const files = this.placed.map(({ file }) => file)

@@ -49,12 +49,16 @@ export function findConflict(
   if (offset !== undefined) {
     const differ = `their records differ from offset ${offset} on`
     const epoch = older.findBatch(offset)?.epoch
+    // An epoch has one leader, so one quorum never writes different batches at the same offset and
+    // epoch.
     if (epoch === newer.findBatch(offset)?.epoch) return `${differ}, in the same epoch ${epoch}`
     const created = ifIntact(() => [...topicsCreated(older, offset)]) ?? []
     // No topic is created before the first records of a log are committed.
     const wasCommitted = committed > offset || created.some((id) => offset === 0n || isOnDisk(id))
     return wasCommitted ? `${differ}, although the older ones were committed` : undefined
   }
+  // An elected leader has all committed records, so its log cannot end before another node's
+  // snapshot.
   if (newer.endOffset < committed && newer.contents.log !== undefined)
     return `the one with the higher epoch ends at offset ${newer.endOffset}, before the other's snapshot at ${committed}`
   if (older.logEndOffset > newer.logStartOffset) return undefined

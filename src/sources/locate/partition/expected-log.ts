@@ -96,7 +96,9 @@ export class ExpectedLog {
    * is writing, is putting in place, or has replaced. Retention creates `.log.deleted` files too.
    */
   readonly cleanerLogs: Readonly<Record<'cleaned' | 'swapped' | 'deleted', readonly bigint[]>>
+  /** Gives the cleaner's checkpointed offset as it was when this object was created. */
   readonly #cleanedTo: () => bigint | undefined
+  /** Gives the same offset after checking the disk for a newer checkpoint. */
   readonly #readCleanedTo: () => bigint | undefined
   /**
    * The offset that the cleaner has reached according to the files in the partition directory
@@ -113,6 +115,8 @@ export class ExpectedLog {
    * listing of `log.fs`, for a cheap first look at each partition.
    */
   constructor(log: PartitionDir, checkpoints: 'current' | 'last-read' = 'current') {
+    // `current` bypasses the cached listing of the partition directory, and shows the files as they
+    // are now.
     const current = unlisted(log.fs)
     const fs = checkpoints === 'current' ? current : log.fs
     const { dir, node = new NodeLayout([], { fs: current }), keptStartOffset } = log
@@ -130,6 +134,8 @@ export class ExpectedLog {
     const names = this.fs === fs ? listed : this.fs.list(dir)
     this.names = names
     this.bases = offsetsOfFiles(names, LOG_SUFFIX)
+    // Outside a log directory there is no cleaner checkpoint. If the caller knows that the log is
+    // compacted, all its closed segments count as cleaned.
     const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
     const cleanedToIn = (checkpoints: typeof view): (() => bigint | undefined) => {
       const offsets = checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME)
@@ -138,6 +144,8 @@ export class ExpectedLog {
     this.#cleanedTo = this.logDirState === undefined ? () => claimed : cleanedToIn(view)
     this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(logDir, current))()
     const stored = storedOffsetsOf(current, dir, this.logDirState)
+    // A pass mark is a file in the partition directory whose name gives the offset up to which a
+    // pass of the cleaner compacts.
     const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
     this.#markedBelow = highest(0n, stored.compactedBelow, ...marks)
     const deleted = offsetsOfFiles(names, DELETED_SUFFIX)
