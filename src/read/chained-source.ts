@@ -1,3 +1,7 @@
+/**
+ * A source opens passes, and a pass is one ordered walk that delivers batches and reports as events
+ * (read/partition/listing-pass.ts).
+ */
 import type { ReadEvent, PartitionPass } from './partition/listing-pass.ts'
 import { derivedSource, type PartitionSource, type SourceSelection } from './partition-source.ts'
 import { lostRecordsEvent } from '../sources/omission.ts'
@@ -56,9 +60,11 @@ class ChainedPass implements PartitionPass {
     const next = this.#parts[this.#index + 1]
     if (next === undefined || (event !== undefined && event.kind !== 'tail')) return event
     // A `tail` event, for a file that ends inside a batch, would end the whole pass. Before another
-    // file it is damage instead.
+    // file it is damage instead, which is an error unless the reader skips damage (`corrects`).
     if (event !== undefined && this.#selection.corrects !== true)
       return { kind: 'damage', error: event.error }
+    // A `passed` event of no bytes only makes the consumer ask again. A skipped torn tail is
+    // reported as lost records.
     return this.#enter(next).then((): ReadEvent =>
       event === undefined ? { kind: 'passed', bytes: 0 } : lostRecordsEvent(event.error),
     )

@@ -44,6 +44,8 @@ export async function openCompleteRecords(
 ): Promise<OpenedRecords> {
   const { omissions } = source
   const { last } = selection
+  // Nothing is left to check here if records that are stored elsewhere may be missing, or if the
+  // start is known, so that the survey can decide.
   if (omissions.isExcused('elsewhere') || (last === undefined && !isResumed))
     return open({ range: selection, deliversPart })
   const records = await open({ range: NO_OFFSETS, deliversPart })
@@ -51,6 +53,8 @@ export async function openCompleteRecords(
     { partitionDir, segment }: PartitionSource,
     range: RequestedRange,
   ): Omission[] =>
+    // Only a whole partition directory is checked, and not a cluster's partition or a single
+    // segment.
     partitionDir === undefined || segment !== undefined
       ? []
       : omissionsInRange(source, partitionDir, range)
@@ -62,10 +66,14 @@ export async function openCompleteRecords(
         return each.open(range)
       },
     })
+  // A resumed export learns its start offset when it opens each partition, so the check waits until
+  // then.
   if (last === undefined) return { ...records, sources: records.sources.map(checkedAtOpening) }
   try {
     for (const each of records.sources) {
       if (omissionsOf(each, selection).length === 0) continue
+      // The selected range is incomplete, but that does not matter if the named files have enough
+      // last records after the missing part.
       const { count, start } = await findLast(each, selection)
       omissionsOf(each, count < last ? selection : { ...selection, ...start }).forEach(
         omissions.add,

@@ -1,8 +1,23 @@
 /**
  * The loop that every command uses to read a pass, which is one ordered walk over the selected
- * records of a partition (read/partition/listing-pass.ts). It hands records to the caller's callbacks,
- * and turns damage into an error or into an omission, which is a part that the answer lacks
- * (sources/omission.ts).
+ * records of a partition. It hands records to the caller's callbacks, and turns damage into an
+ * error or into an omission, which is a part that the answer lacks (sources/omission.ts).
+ *
+ * A pass delivers these events (`ReadEvent` in read/partition/listing-pass.ts):
+ *
+ * - Records come as a `batch`, as a `window` of many intact batches, or as a `piece`, which is the
+ *   output that a worker thread has made of a byte range. A `cut` is the point before such a range.
+ * - `passed` counts intact bytes that did not come as batches. It is only progress.
+ * - `damage` has the error for bytes that are no intact batch. The event right after it says what
+ *   the pass did about them: it has `skipped` the bytes, `corrected` a header field, or `doubted`
+ *   the offsets of a batch that it still delivers.
+ * - `tail` means that the log ends inside a batch.
+ * - `gap` is a range of offsets without records, which need not be a loss.
+ * - A `note` only informs the user, whereas an `omission` says that selected records are missing.
+ *
+ * Each callback that returns a boolean stops the loop with false. The callbacks whose names begin
+ * with `take` receive records, so the loop also stops if their event comes and they are absent,
+ * instead of dropping the records. An absent `onCut` or `onPassed` stops nothing.
  */
 import { unlessAborted } from '../base/concurrency/unless-aborted.ts'
 import { whileWaiting } from '../base/concurrency/while-waiting.ts'
@@ -93,10 +108,13 @@ export async function consume(
   const { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop } = options
   const damaged = (text: string): void | Promise<void> =>
     options.onOmission({ cause: 'damaged', text })
+  // The error of the last `damage` event, for the message of the `skipped`, `corrected` or
+  // `doubted` event that follows it.
   let damage: KafkatsError | undefined
   let unyieldedBytes = 0
   let isAfterBatch = false
   for (;;) {
+    // A pass may be asked for a window only right after a batch or another window.
     const window: RecordWindow | undefined =
       isAfterBatch && takeWindow !== undefined ? pass.nextWindow() : undefined
     const found: ReturnType<PartitionPass['next']> = window
@@ -110,6 +128,7 @@ export async function consume(
     isAfterBatch = event.kind === 'batch' || event.kind === 'window'
     switch (event.kind) {
       case 'window':
+        // Without `takeWindow` no window is asked for, so the callback is present here.
         if ((await takeWindow?.(event.window)) !== true) return 'stopped'
         break
       case 'batch':
@@ -117,6 +136,8 @@ export async function consume(
           const taken = take(event)
           if (!(typeof taken === 'boolean' ? taken : await taken)) return 'stopped'
         } catch (error) {
+          // Records are decoded only when `take` reads them, so damage inside a batch is thrown
+          // from there, and has no `damage` event.
           if (!isBatchDamage(error) || !skipDamaged) throw error
           const { batch, position, segment } = event
           await damaged(
@@ -130,6 +151,7 @@ export async function consume(
         if ((await options.onCut?.(event)) === false) return 'stopped'
         break
       case 'piece':
+        // The pass has skipped the piece's records, so the loop cannot go on without `takePiece`.
         if ((await options.takePiece?.(event)) !== true) return 'stopped'
         break
       case 'passed':
@@ -141,14 +163,19 @@ export async function consume(
       case 'omission':
         await options.onOmission(event)
         break
+      // A gap alone is nothing to report, because compaction leaves gaps too. Where offsets may be
+      // lost, `LossWatch` (read/partition/loss-watch.ts) has already replaced the event by a note
+      // or an omission.
       case 'gap':
         break
       case 'damage':
         if (!skipDamaged) throw event.error
+        // The damage is reported at the next event, which says what became of the bytes.
         damage = event.error
         break
       case 'skipped': {
         const { bytes, position, file, unproven } = event
+        // `unproven` counts the records in the skipped bytes that can still be decoded.
         const records = unproven?.() ?? 0
         const left =
           records === 0
@@ -173,6 +200,7 @@ export async function consume(
         )
         break
       case 'tail': {
+        // A caller that follows the log waits for the rest of the batch.
         if (options.follow === true) return 'end'
         const { error } = event
         const place = `${error.file ?? ''}, byte ${error.position ?? 0}`

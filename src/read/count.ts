@@ -28,10 +28,13 @@ export async function countSelectedRecords(
   },
 ): Promise<number> {
   const { selection, maxTotal, onOmission } = options
+  // `count` and `maxRecords` are those of the partition that is being counted.
   let [total, count, maxRecords] = [0, 0, 0]
   const output: PieceOutput = {
     sizing: { scale: 1 },
     job: () => COUNT_JOB,
+    // A worker's count is taken only below the limit. The piece that reaches the limit is read
+    // here.
     accepts: ({ records }) => count + records < maxRecords,
   }
   for (const source of sources) {
@@ -45,6 +48,8 @@ export async function countSelectedRecords(
         take: (selected) =>
           (count += selected.count ?? selectedCountOf(selected.records())) < maxRecords,
         takePiece: ({ records }) => (count += records) < maxRecords,
+        // A window (many batches at once) is used only with a filter. Otherwise the batch headers
+        // give the counts.
         takeWindow:
           selection.filter &&
           ((window) => (count += window.count(maxRecords - count)) < maxRecords),

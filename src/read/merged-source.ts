@@ -100,6 +100,8 @@ class PartitionStream {
 
   /** Takes in an event of the partition's pass, and returns it if it has to be reported now. */
   #begin(event: ReadEvent): ReadEvent | undefined {
+    // A torn tail would end the whole merge, so it is held back until the other partitions have
+    // ended.
     if (event.kind === 'tail') this.tail = event
     else if (event.kind !== 'batch') return event
     else {
@@ -166,6 +168,10 @@ class MergedPass implements PartitionPass {
   readonly #idle: PartitionStream[] = []
   /** The partitions that have appeared during a followed read, and are not open yet. */
   #unopened: readonly PartitionSource[] = []
+  /**
+   * The events that filling has found, such as notes and damage, which are delivered before the
+   * next records.
+   */
   readonly #events: ReadEvent[] = []
   /**
    * With `last`, the number of records to skip at the beginning. Each partition delivers its own
@@ -229,6 +235,7 @@ class MergedPass implements PartitionPass {
       : this.#afterFill([one])
   }
 
+  /** Opens the partitions that have appeared, from their start, and returns the next event. */
   async #openAdded(): Promise<ReadEvent | undefined> {
     await this.open(this.#unopened, { ...this.#selection, startAt: 'earliest', last: undefined })
     this.#unopened = []
@@ -248,9 +255,12 @@ class MergedPass implements PartitionPass {
       return event !== undefined
     })
     if (this.#events.length > 0) return this.#events.shift()
+    // No record can be chosen until every stream is filled. An empty `passed` event makes the
+    // consumer ask again.
     if (this.#unfilled.length > 0) return { kind: 'passed', bytes: 0 }
     const first = this.#ordered.pop()
     if (first === undefined) return this.#streams.find(({ tail }) => tail !== undefined)?.tail
+    // Taking records moves the stream's head, so the next call has to fill and sort it again.
     this.#unfilled.push(first)
     const second = this.#ordered.at(-1)
     return first.take(
@@ -259,6 +269,7 @@ class MergedPass implements PartitionPass {
     )
   }
 
+  /** Puts a filled stream into `#ordered`, or into `#idle` if it has no record. */
   #place(stream: PartitionStream): void {
     const { head } = stream
     if (head === undefined) this.#idle.push(stream)
@@ -270,6 +281,10 @@ class MergedPass implements PartitionPass {
     }
   }
 
+  /**
+   * Whether a record of the stream `own` precedes the head of `other`. On a tie the earlier
+   * partition wins.
+   */
   #isBefore(record: RecordView, own: PartitionStream, other: PartitionStream | undefined): boolean {
     if (other?.head === undefined) return true
     const key = this.#keyOf(record)

@@ -67,6 +67,7 @@ export class PartitionSourcePipeline {
   stored: readonly PartitionSource[] = []
   readonly #options: PipelineOptions
   #pieces: Pieces | undefined
+  /** Whether the conditions of `--where` need no further check for mistakes. */
   #isChecked: boolean
   readonly #leftOut: LeftOutRecords
 
@@ -117,10 +118,14 @@ export class PartitionSourcePipeline {
   async #requireDecided(stored: readonly PartitionSource[]): Promise<void> {
     const { printedWith, selection, maxRecords = Infinity, maxTotal = Infinity } = this.#options
     const most = Math.min(selection.last ?? Infinity, maxRecords, maxTotal)
+    // Only the `read` command gives `printedWith`.
     if (printedWith !== undefined || most < Infinity) return
     await requireDecided(stored, this.#quietSelection, (parts) => this.#filtered(parts))
   }
 
+  /**
+   * The selection for extra passes. What its filter sees has no effect on the notes for the user.
+   */
   get #quietSelection(): SourceSelection {
     const { selection } = this.#options
     return { ...selection, filter: selection.filter?.quiet() }
@@ -149,6 +154,10 @@ export class PartitionSourcePipeline {
     return sources.some(({ sizeInBytes = 0 }) => (bytes += sizeInBytes) > pieceSize.bytes)
   }
 
+  /**
+   * Returns how a filter sees the records of a partition, if it belongs to one of Kafka's internal
+   * topics.
+   */
   readonly #formOf = ({ topic }: PartitionSource): InternalForm => {
     const { printedWith } = this.#options
     return { decoder: (printedWith ?? decoderOfTopic)(topic), isPrinted: printedWith !== undefined }
@@ -188,11 +197,15 @@ export class PartitionSourcePipeline {
     const { decoding, latestPerKey } = options
     const { filter } = options.selection
     const pieces = this.#pieces
+    // These wrappers do not change which records are selected. `hinted` samples records to suggest
+    // a decoder, `searched` lets workers find the ranges without a match, and `inPieces` lets
+    // workers make the output.
     const hinted: SourcesWrapper = (all) =>
       all.map((it) => hintedSource(it, options.selection, decoding.hintFor))
     const searched: SourcesWrapper = (all) => pieces?.searched(all) ?? all
     const inPieces: SourcesWrapper = (all) => pieces?.selected(all, decoding.message) ?? all
 
+    // `#leftOut` counts the records that the isolation leaves out, for the final notes.
     const counted = partitions.map((it) => this.#leftOut.watched(this.#limited(it)))
     const watched = options.watched?.(counted) ?? counted
     const stored = searched(hinted(watched))
@@ -211,6 +224,7 @@ export class PartitionSourcePipeline {
     const filtered = sources.map((source) => filteredSource(source, this.#formOf(source)))
     if (this.#isChecked || filter.options.conditions.length === 0) return filtered
     this.#isChecked = true
+    // The check reads all records as the filter sees them, and not only the latest of each key.
     const seen = this.#filtered(watched)
     return checkedSources(
       filtered,

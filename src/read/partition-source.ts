@@ -156,6 +156,8 @@ function surveyRecords(source: Source, { range, deliversPart = false }: SourceRe
 
 function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): PartitionSource[] {
   const readerOf = memoized((log: JoinedLog) => new JoinedReader(log))
+  // The pins keep segment files open, so that retention cannot delete them under the read. The
+  // `Source` holds them for the whole command.
   const pins = source.keep(() => new PinnedTopics(logs))
   return logs.map(({ partition, segment, joined }) =>
     partitionDirSource(partition, {

@@ -40,6 +40,8 @@ export function hintedSource(
       // depend on which thread reads the next one.
       if (left < HINT_SAMPLE_RECORDS) left = 0
       else {
+        // Nothing is sampled yet, so the pass may take this piece from a worker only if it has no
+        // batch to sample.
         const { skip } = event
         event.skip = (range) => !range.hasBatches && skip(range)
       }

@@ -132,6 +132,8 @@ const LONG_ESCAPE = /^\\[\dPckpux]/
 export function literalsOf({ source, ignoreCase }: RegExp): readonly string[] | undefined {
   if (ignoreCase) return undefined
   const tokens: readonly string[] = source.match(TOKEN) ?? []
+  // Each top-level alternative contributes its longest run of plain characters that are outside all
+  // groups and have no quantifier. The added `|` ends the last alternative.
   const literals: string[] = []
   let longest = ''
   let run = ''
@@ -144,6 +146,7 @@ export function literalsOf({ source, ignoreCase }: RegExp): readonly string[] | 
     run = isNeeded ? run + token.replace(/^\\/, '') : ''
     if (run.length > longest.length) longest = run
     if (token !== '|' || depth > 0) continue
+    // An alternative without a literal can match text that has none of the others.
     if (longest === '') return undefined
     literals.push(longest)
     longest = ''

@@ -30,6 +30,8 @@ export function printedRecord(
   return {
     keys,
     values: forms(key === undefined ? `${type} ${data}` : data, json.value),
+    // The two JSON objects are joined into one, by dropping the closing brace of the first and the
+    // opening brace of the second.
     json: Buffer.from(data === '{}' ? json.value : `${json.value.slice(0, -1)},${data.slice(1)}`),
   }
 }

@@ -104,6 +104,7 @@ interface FilterOutcome {
    * wanted ones.
    */
   keyHint?: string | undefined
+  /** Whether the hint has been printed. */
   isNoted?: true
 }
 
@@ -229,6 +230,7 @@ export class RecordFilter {
     return this.#part({ ...NO_FILTER, keys, keyPattern })
   }
 
+  /** Returns a filter with some of this one's criteria; undefined if they select all records. */
   #part(options: FilterOptions): RecordFilter | undefined {
     return selectsAll(options) ? undefined : new RecordFilter(options, this.#test, this.#partition)
   }
@@ -247,7 +249,10 @@ export class RecordFilter {
     this.noteHint(onNote)
   }
 
-  /** @internal */
+  /**
+   * What the conditions of `--where` have seen of the records; undefined without conditions.
+   * @internal
+   */
   get findings(): ConditionFindings | undefined {
     return this.#test?.findings
   }
@@ -304,6 +309,8 @@ export class RecordFilter {
    * selected, provided that its batch is.
    */
   confirms(table: RecordTable, row: number, valueType?: FieldType): boolean {
+    // `mayAccept` has not tested the key and the value of an internal topic's record, which have to
+    // be decoded first.
     if (this.#partition?.printed !== undefined) return this.accepts(table.record(row))
     if (this.#test === undefined || this.#test.isPlainMatch) return this.#select()
     const json = table.value(row)
@@ -343,6 +350,7 @@ export class RecordFilter {
       hint && `no record matches, but ${this.#partition?.name ?? 'the log'} ${hint}`
   }
 
+  /** Records that the search has selected something, and returns true. */
   #select(): true {
     return (this.outcome.hasSelected = true)
   }

@@ -65,13 +65,18 @@ export async function findLast(
 ): Promise<LastRecords> {
   const { last = 0, startAt = 'earliest', startTimestamp } = selection
   if (last === 0) return beginningWith({ offsets: [] })
+  // Searching backward serves only a filtered read from the log start. Without a filter, the source
+  // finds the last records by itself.
   const isBackward =
     !isUnfiltered(selection) && startAt === 'earliest' && startTimestamp === undefined
   const found = isBackward ? await searchBackward(source, selection, last) : undefined
   if (found !== undefined) return beginningWith(found)
   const { offsets, hasDamage, stopsAt } = await search(source, selection, last)
+  // Damage does not move the start if enough records were found, and the first has a known offset.
   if (!hasDamage || (offsets.length === last && offsets[0] !== UNKNOWN_OFFSET))
     return beginningWith({ offsets, stopsAt })
+  // The damage may hide one of the last records, so the read keeps its own start, and meets that
+  // damage.
   const start = { startAt: selection.startAt, last: isUnfiltered(selection) ? last : undefined }
   return { count: offsets.length, start }
 }
@@ -118,6 +123,7 @@ async function searchBackward(
     if (error instanceof OffsetOutOfRangeError) return undefined
     throw error
   }
+  // The source has offered no start, so nothing was searched yet.
   if (endOffset === selection.endOffset) return undefined
   const rest = await search(source, { ...selection, endOffset }, last)
   return rest.hasDamage ? undefined : joinRanges(rest, found, last)
@@ -143,6 +149,7 @@ async function search(
       if (event.kind === 'tail') break
       if (event.kind === 'note') stopsAt ??= event.stopsAt
       hasDamage ||= event.kind === 'damage'
+      // A `doubted` event says that the offsets of the batch right after it may be false.
       const lowest = isDoubted ? offsetAfter(offsets.at(-1)) : undefined
       isDoubted = event.kind === 'doubted'
       if (event.kind !== 'batch') continue

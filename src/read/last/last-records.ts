@@ -50,11 +50,14 @@ export function startOfLastRecords(log: ListedLog, counted: CountedRecords): big
       new PartitionWalk(context, { read, bases, startOffset, toSegment, doubtsBelow: MAX_INT64 })
     let count = 0
     for (const startOffset of [...starts, first]) {
+      //
       count = 0
       visitCounts(walk('headers', startOffset), startOffset, counted, (batchCount) => {
         count += batchCount
         return false
       })
+      // If the range has too few records, a longer one is counted. Otherwise a second walk skips
+      // the surplus, and finds the first wanted record.
       if (count < wanted) continue
       const found = recordAt(walk('headers', startOffset), startOffset, counted, count - wanted)
       if (found === undefined) return logStartOffset
@@ -120,6 +123,8 @@ function visitCounts(
       if (isV2 && batch.baseOffset >= endOffset) return
       if (isLeftOut(batch)) continue
       const offsets = (): bigint[] => offsetsOf(walk.whole(batch)).filter(inRange)
+      // Only a v2 batch has a record count in its header, and that helps only if the whole batch is
+      // in the range.
       const isWhole = isV2 && inRange(batch.baseOffset) && inRange(batch.lastOffset)
       const count = isWhole ? (batch.count ?? 0) : offsets().length
       const recordOf = (index: number): FoundRecord => ({

@@ -52,6 +52,10 @@ export class KeySchemas {
   #isDone: boolean
   /** Whether a key without a schema prefix was seen, although the key decoder reads schemas. */
   #hasBareKeys = false
+  /**
+   * Whether all keys have eight bytes. `#areAllVarints` says whether the last three bytes of all
+   * such keys form one varint.
+   */
   #areAllLongs = true
   #areAllVarints = true
 
@@ -72,6 +76,7 @@ export class KeySchemas {
       this.significantKeys.push(lastingCopy(bytes.subarray(start, start + length)))
   }
 
+  /** A number that changes whenever a key changes this object's state. */
   get #changeCount(): number {
     if (this.#isDone) return -1
     const kinds = this.#prefixes.length + Number(this.#hasBareKeys)
@@ -91,6 +96,9 @@ export class KeySchemas {
       !hasBytesAt(bytes, start, SCHEMA_FIRST)
     )
       return
+    // A new prefix is remembered. Any other key is a bare key if the decoder expects schemas.
+    // Without such a decoder, it shows that the earlier prefixes were a coincidence, unless they
+    // are JSON envelopes.
     const prefix = this.#findPrefix(bytes.subarray(start, start + length))
     if (prefix !== undefined && this.#prefixes.length < MAX_SCHEMAS)
       this.#prefixes.unshift(Buffer.from(prefix))

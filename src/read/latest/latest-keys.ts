@@ -77,10 +77,13 @@ export async function readLatestKeys(
   const keySchemas = new KeySchemas(source.topic, keyDecoder)
   let keylessCount = 0
   const keyless: (number | bigint)[] = []
+  // A worker may have read the whole partition as one piece, and its result then replaces this
+  // thread's.
   let made: LatestKeys | undefined
   const take = (next: NextView): boolean => {
     for (let view = next(); view !== undefined; view = next()) {
       const { key, value, offset } = view
+      // A length of -1 means a null key or value. The offset -1 marks the key as deleted.
       const kept = value.length >= 0 || keepsTombstones ? offset : -1
       if (key.length < 0) {
         keylessCount++

@@ -83,6 +83,8 @@ export class LatestRecordChooser {
     const stored = await this.#read(forFirstPass, request, {
       onNote,
       onOmission: (omission) => {
+        // The cause `overtaken` means that a broker has removed records during the read, which is
+        // no damage.
         hasNotedDamage ||= omission.cause !== 'overtaken'
         onOmission(omission)
       },

@@ -61,6 +61,8 @@ export function latestSources(
   const byLog = Map.groupBy(sources, ({ joined }) => joined?.reader)
   const choices = new Map<JoinedReader | PartitionSource, Promise<LatestChoice>>()
   return sources.map((source, index) => {
+    // `joined` is present for one of several named segment files that are read as one log. They
+    // share one first pass.
     const { joined } = source
     const log = joined?.reader ?? source
     const chooseOnce = (
@@ -121,6 +123,7 @@ function wholeLog(
   return { ...chainedSource([first, ...others]), name: reader.log.whole.name }
 }
 
+/** Narrows the latest offsets of a whole log to those in one of its named files. */
 function offsetsOfFile(offsets: OffsetList, { reader, file }: JoinedPart): OffsetList {
   const { from, to = MAX_INT64 } = reader.log.spanOf(file) ?? { from: 0n, to: 0n }
   return { ...offsets, from: indexFrom(offsets, from), to: indexFrom(offsets, to) }
@@ -191,7 +194,11 @@ class LatestPass implements PartitionPass {
     if (event === undefined || ['batch', 'cut', 'passed'].includes(event.kind)) return event
     if (event.kind === 'omission' && event.cause === 'overtaken') return event
     if (event.kind === 'omission' && event.cause === 'overtaken') return event
+    // A note is new only if it reports a broker's change. Other reports are new unless the first
+    // pass has reported damage.
     if (event.kind === 'note' ? event.isOfChange : !this.#hasNotedDamage) return event
+    // A repeated torn tail just ends the pass. Any other repeated report becomes an empty `passed`
+    // event, at which the consumer asks again.
     return event.kind === 'tail' ? undefined : { kind: 'passed', bytes: 0 }
   }
 

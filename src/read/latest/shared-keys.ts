@@ -44,6 +44,7 @@ export class SharedKeys {
       const at = table.find(slot, 0)
       const known = table.words[at] === 0 ? undefined : (table.words[at + 2] ?? 0) & ~HASH_MASK
       if (known === undefined) table.put(slot, 0, at)
+      // The key is in another partition too, and is not deleted in both.
       else if (known >> 1 !== partitionIndex && (known & isDeleted) === 0)
         return this.#partitions[known >> 1]
     }

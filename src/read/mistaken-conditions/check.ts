@@ -50,6 +50,8 @@ export async function refuseMistakes(
   const parts = [...conditions.map(({ expression }) => expression), NEVER]
   const newProbe = (): RecordFilter => conditionFilterOf(parts, ignoresCase(conditions))
   const probe = newProbe()
+  // The first check takes the selected range for the whole logs. Only a mistake that it finds is
+  // checked again on the whole logs, whose other records may support the condition.
   const inRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
   const error =
     inRange &&
@@ -91,6 +93,7 @@ async function findMistake(
   if (broken) return broken
   const suspects = await findSuspects(conditions, probe, records, erasing)
   const ignoreCase = ignoresCase(conditions)
+  // Returns whether some record in the selected range meets exactly one of two expressions.
   const differ = async (one: Expression, other: Expression): Promise<boolean> => {
     const parts = [
       conjunctionOf(one, { kind: 'not', part: other }),
@@ -103,6 +106,8 @@ async function findMistake(
   }
   const written = conjunctionOf(...conditions.map(({ expression }) => expression))
 
+  // A suspect with only one other possible meaning is refused if that meaning selects other
+  // records.
   const respelled = suspects.filter(({ isRespelled }) => isRespelled)
   if (respelled[0] !== undefined) {
     const texts = edited(conditions, respelled)
@@ -111,6 +116,8 @@ async function findMistake(
   }
   const others = suspects.filter(({ isRespelled }) => !isRespelled)
   if (others[0] === undefined) return undefined
+  // The other suspects are refused if the selection changes between taking all their terms for true
+  // and taking them for false.
   const assuming = (holds: boolean): Expression =>
     withComparisons(written, ({ comparison, isNegated }) => {
       if (!others.some((it) => it.comparison === comparison)) return comparison
@@ -163,6 +170,7 @@ async function findSuspects(
   return all.filter((it) => it !== undefined)
 }
 
+/** Returns the suspects among the unquoted values (read/mistaken-conditions/words.ts). */
 async function findWords(
   conditions: readonly WhereCondition[],
   records: ProofSearches,

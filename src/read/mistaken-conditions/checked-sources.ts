@@ -55,6 +55,10 @@ export function checkedSources(
     logs === decoded && (follow === true || bounds.every((it) => (it ?? 'earliest') === 'earliest'))
   const all = isWhole ? selected : proofSearchesOf(logs, whole, signal).selected
   const records = { all, selected, early }
+  // Each check runs at most once. `checkFirst` runs before the first record, and `checkEnd` runs
+  // the others if the search has given cause: `checkValues` for values that are not JSON,
+  // `checkKinds` to repeat the first check on the whole range, and `checkSpellings` for missing
+  // fields that may occur in another letter case.
   const checkValues = once(() => refuseUnparsed(filter, { ...records, decoding }))
   const checkKinds = once(() => refuseMistakes(filter, { ...records, early: selected }))
   const checkFirst = once(async () => {

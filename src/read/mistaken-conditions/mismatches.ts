@@ -47,6 +47,8 @@ export async function findMismatches(
   probe: RecordFilter,
   records: ProofSearches,
 ): Promise<Suspect[]> {
+  // These comparisons, such as `!=`, select a record whose field is absent, so the search goes on
+  // until it knows the kinds of their fields.
   const selecting = terms.filter(selectsAbsence).map(({ comparison }) => comparison)
   const isDone = (): boolean =>
     !selecting.some((it) => probe.findings?.lacksKind(it)) && mismatchesOf(probe).length === 0
@@ -82,6 +84,10 @@ function pathOf({ path }: FieldComparison): string {
   return JSON.stringify(path.names)
 }
 
+/**
+ * Whether a mismatch is of a boolean, a number or a text, in a comparison that does not test an
+ * order.
+ */
 function isPlain({ comparison, kind }: KindMismatch): boolean {
   return !isOrder(comparison) && (kind === 'boolean' || kind === 'number' || kind === 'text')
 }

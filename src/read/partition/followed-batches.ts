@@ -92,6 +92,7 @@ export class FollowedBatches {
     const kept = this.#seen.findLast((batch) =>
       (isNew ? isAtSamePosition : isKept)(batch, partition),
     )
+    // If all remembered batches are gone, reading continues at the first of them.
     if (kept === undefined) return isNew ? 0n : (this.#seen[0]?.baseOffset ?? this.nextOffset)
     return kept === this.#seen.at(-1) ? this.nextOffset : kept.lastOffset + 1n
   }
@@ -115,10 +116,14 @@ export class FollowedBatches {
     })) {
       if (event.kind !== 'batch') continue
       const { batch, claim, segment, position } = event
+      // Remembered batches that end before this one are absent from the replica, as after a
+      // compaction.
       while ((seen[at]?.lastOffset ?? claim.baseOffset) < claim.baseOffset) at++
       const own = seen[at]
       if (own === undefined || own.baseOffset >= end) break
       if (own.baseOffset > claim.lastOffset) continue
+      // An equal header is the same batch, at another place. An unrelated batch is where the
+      // replica diverges. Anything else is the cleaner's rewrite.
       if (batch.buffer.subarray(0, own.header.length).equals(own.header))
         shared.#seen.push({ ...own, segment, position })
       else if (areUnrelated(batch, batchAt(own.header))) {
@@ -152,6 +157,7 @@ function findDivergence(a: readonly EpochEntry[], b: readonly EpochEntry[]): big
 function areUnrelated(a: Batch, b: Batch): boolean {
   if (!(a instanceof RecordBatch && b instanceof RecordBatch)) return false
   if (a.baseOffset !== b.baseOffset || a.lastOffset !== b.lastOffset) return true
+  // The cleaner changes a checksum only by removing records or by setting a delete horizon.
   return a.crc !== b.crc && a.count === b.count && !a.hasDeleteHorizon && !b.hasDeleteHorizon
 }
 

@@ -2,6 +2,9 @@
  * Lets segment files that the user has named one by one be read as one log, a `JoinedLog`. Each
  * file has its own pass, which is one ordered walk over its records. But a start offset must be
  * checked against the whole log, and a transaction may end in a later file.
+ *
+ * The log's `placed` lists its files in offset order, and its `whole` presents them as one
+ * partition directory.
  */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
@@ -81,6 +84,10 @@ export class JoinedReader {
     return (this.#transactions ??= this.#onWhole(selection, (it) => it.viewTransactions(from)))
   }
 
+  /**
+   * Like {@link transactions}, for the default isolation, which decides each transaction only when
+   * it is asked for it.
+   */
   lookahead(selection: SourceSelection): TransactionLookahead {
     return (this.#lookahead ??= this.#onWhole(selection, (it) => it.lookAhead()))
   }

@@ -278,6 +278,10 @@ export class ListingPass {
   /** The judge of transactions for the default isolation; undefined with any other. */
   readonly #committed: CommittedRecords | undefined
   readonly #viewTransactions: () => Transactions
+  /**
+   * The result of `#viewTransactions`, which answers `isCommitted` if the isolation judges no
+   * transactions.
+   */
   #viewed: Transactions | undefined
   readonly #range: RecordRange
   readonly #window: RecordWindow
@@ -367,15 +371,21 @@ export class ListingPass {
       if (this.#isDone || (highWatermark && this.nextOffset >= highWatermark())) break
       const event = this.#walker.next()
       if (event?.kind === 'damage') this.#committed?.damaged()
+      // The walk stops where a cut was asked for. Its other events, and its end, are passed on as
+      // they are.
       if (event?.kind !== 'batch') return event?.kind === 'stop' ? this.#cut(passedBytes) : event
       const { batch, claim } = event
       const stable = this.#transactions?.lastStableOffset ?? highWatermark?.()
+      // The batch is beyond the last stable offset or the high watermark. It is put back, because a
+      // refresh may raise that limit.
       if (stable !== undefined && claim.lastOffset >= stable) {
         this.#walker.unread()
         return undefined
       }
       if (
         endOffset !== undefined &&
+        // The header of a compressed message of magic 0 or 1 has only its last offset, so its
+        // records have to show where the range ends.
         claim.baseOffset >= endOffset &&
         batch.magic >= MAGIC_VALUE_V2
       ) {
@@ -388,6 +398,9 @@ export class ListingPass {
         if (gap === undefined) continue
         return gap
       }
+      // Under the default isolation a batch is `given` to the consumer, `left-out` because of its
+      // transaction, or `held` because that transaction is still open. A held batch ends the pass,
+      // or is read again later if the pass follows the log.
       const verdict = this.#committed?.judge(batch, () => this.#counter.countSelected(batch) !== 0)
       const { fate = 'given', notice } = verdict ?? {}
       if (fate === 'held') {
@@ -397,6 +410,7 @@ export class ListingPass {
       }
       if (fate === 'left-out') this.#counter.leaveOut(batch, onLeftOut)
       const selected = fate === delivers ? this.#selected(event) : undefined
+      // A report comes before its batch, which waits for the next call.
       const first = notice ?? gap
       if (first !== undefined) this.#waiting = selected
       if ((first ?? selected) !== undefined) return first ?? selected
@@ -442,6 +456,7 @@ export class ListingPass {
     }
   }
 
+  /** The end of the selection, or the last stable offset if that is lower. */
   get #decidedEnd(): bigint | undefined {
     const stable = this.#transactions?.lastStableOffset
     return stable === undefined ? this.#endOffset : lowest(stable, this.#endOffset)
@@ -469,6 +484,7 @@ export class ListingPass {
     return true
   }
 
+  /** Whether a worker has judged a transactional batch as this pass would. */
   #isRightGuess(batch: TransactionPart, isAborted: boolean): boolean {
     if (this.#committed !== undefined)
       return this.#committed.plainFateOf(batch) === (isAborted ? 'left-out' : 'given')
@@ -496,6 +512,7 @@ export class ListingPass {
     if (!this.#selects(batch)) return true
     const fate = this.#committed === undefined ? 'given' : this.#committed.plainFateOf(batch)
     if (fate === 'given') return this.#window.add(batch, true)
+    // A batch whose fate is not plain needs the full judgment of `next`.
     if (fate === undefined || this.#selection.mayEndEarly === true) return false
     this.#counter.leaveOut(batch, this.#selection.onLeftOut)
     return true
@@ -520,6 +537,7 @@ export class ListingPass {
   }
 
   #isCommitted(batch: TransactionPart): boolean {
+    // An isolation that judges transactions delivers only committed batches.
     if (!batch.isTransactional || (this.#transactions ?? this.#committed) !== undefined) return true
     this.#viewed ??= this.#viewTransactions()
     return this.#viewed.isCommitted(batch)

@@ -328,6 +328,10 @@ export class ListingReader {
     })
   }
 
+  /**
+   * Returns the offset of the first of the last `selection.last` records that the isolation
+   * delivers.
+   */
   #startOfLast(
     selection: PassSelection,
     transactions: TransactionView | undefined,
@@ -336,6 +340,7 @@ export class ListingReader {
     let end = lowest(this.latestOffset(selection), selection.endOffset, selection.highWatermark?.())
     const isLeftOut = (batch: Batch): boolean => {
       const fate = committed?.fateFor(batch) ?? 'given'
+      // A batch is held if its transaction is still open. The pass will stop there.
       if (fate === 'held') end = lowest(end, batch.baseOffset)
       return fate !== 'given' || transactions?.isAborted(batch) === true
     }
@@ -361,6 +366,8 @@ export class ListingReader {
   lookAhead(follow = false): TransactionLookahead {
     return this.#lookAhead(follow, (from) => {
       const start = from < this.#remoteEnd ? this.#newestSnapshot(this.#remoteEnd) : undefined
+      // Local segments are scanned from `from`. Remote ones below a producer snapshot are judged by
+      // their transaction indexes instead.
       if (start === undefined || start.from <= from) return { start: { from, producers: [] } }
       return { start, before: new IndexedAborts(this.#context, start.from) }
     })
@@ -395,6 +402,9 @@ export class ListingReader {
     { last, follow = false }: PassSelection = {},
   ): TransactionView {
     const remoteEnd = this.#remoteEnd
+    // For the last records of a local log, the scan begins at the newest snapshot, and goes back to
+    // earlier ones on demand. Otherwise any offsets below its snapshot are judged by the
+    // transaction indexes.
     const isFromEnd = last !== undefined && remoteEnd === 0n
     const start = this.#newestSnapshot(
       isFromEnd ? this.highWatermark : highest(remoteEnd, startOffset),

@@ -170,6 +170,8 @@ export class LivePartitionPass implements PartitionPass {
         return event
       }
       const isEnd = event === undefined || event.kind === 'tail'
+      // At the end of a listing, a pass that follows continues in a new segment, or else in a
+      // replica that is further ahead.
       if (isEnd && this.#followed !== undefined && !pass.isDone && hasRolled(listed)) {
         this.#followed.beginAt(pass.nextOffset)
         this.#partition.renew()
@@ -318,10 +320,14 @@ export class LivePartitionPass implements PartitionPass {
    * replica takes its place
    */
   #begin(listed: ListedPartition, before: ListedPartition | undefined): boolean {
+    // `expected` is where the previous listing was left, and is undefined for the first. `wanted`
+    // is where reading should continue, which is lower after a truncation or in a replica that has
+    // diverged. `startOffset` is where the new pass does begin.
     const expected = this.#nextOffset
     const isOtherTopic = expected !== undefined && this.#isOtherTopic(listed)
     if (isOtherTopic && this.#followed === undefined) throw new PartitionDeletedError(listed)
     const previousReplica = expected === undefined ? undefined : this.#previousReplica
+    // The log is new if its directory has come back after a deletion, or has another topic id.
     const isNew = (this.#isGone && previousReplica === undefined) || isOtherTopic
     const shared =
       previousReplica === undefined || isNew ? undefined : this.#followed?.sharedWith(listed)
@@ -339,6 +345,7 @@ export class LivePartitionPass implements PartitionPass {
       return !this.#partition.mustRepeat(listed)
     }
     const { startOffset } = pass
+    // After a truncation the pass prefers another replica to going back in this one.
     const goesBack = startOffset < (this.#followed?.nextOffset ?? 0n)
     if (
       goesBack &&
@@ -368,6 +375,8 @@ export class LivePartitionPass implements PartitionPass {
     this.#previousReplica = undefined
     this.#nextOffset = startOffset
     this.#isGone = false
+    // A pass that does not follow never goes back, so it ends if the log was truncated below its
+    // offset.
     if (this.#followed === undefined && startOffset < (expected ?? 0n)) this.#drop()
     return true
   }
@@ -398,10 +407,13 @@ export class LivePartitionPass implements PartitionPass {
     else if (isMoved)
       this.#note(`${before.displayPath} was moved to ${listed.displayPath}; ${continues}`)
     const to = lowest(startOffset, this.#endOffset)
+    // The log start has moved beyond the next offset.
     if (from < to) this.#removed(deletedNote(listed, { from, to }))
     const { nextOffset = 0n, forgottenEnd = -1n } = this.#followed ?? {}
     const doubt =
       startOffset <= forgottenEnd ? ', but earlier records may have been replaced too' : ''
+    // Either delivered records were truncated away, or else unread ones may have been removed from
+    // the old listing's files.
     if (startOffset < nextOffset) {
       const change = previousReplica
         ? `has diverged, and its records from offset ${startOffset} on are replaced`
@@ -420,6 +432,10 @@ export class LivePartitionPass implements PartitionPass {
     else this.#onRemoved(from)
   }
 
+  /**
+   * Reports that the directory was deleted. For a pass that does not follow, that is an omission if
+   * the answer needs records that were still unread.
+   */
   #noteGone(dir = ''): void {
     const next = this.#nextOffset
     if (this.#followed !== undefined) {

@@ -237,6 +237,7 @@ export class LivePartitionReader {
     // Lost offsets are not looked for if the user has named a single segment.
     const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
     const notes: ReadEvent[] = []
+    // The offset that the selection asks for; undefined for the log start or a start time.
     let asked =
       startAt === 'latest'
         ? reader.latestOffset(selection)
@@ -251,6 +252,9 @@ export class LivePartitionReader {
       if (text) notes.push({ kind: 'note', text: `${text}; reading begins after it` })
     }
     const start = hasMounts(listed.fs) ? 0n : startOf(listed.fs.logNames, state)
+    // The offset was in the log earlier in this command, but retention has deleted it since, or a
+    // truncation has removed it. It is then moved into the log and reported, instead of being
+    // refused.
     const isDeleted =
       (asked ?? this.#knownStart) >= this.#knownStart && (asked ?? this.#knownStart) < start
     const isTruncated = asked !== undefined && asked > logEndOffset && asked <= this.#knownEnd
@@ -277,6 +281,8 @@ export class LivePartitionReader {
     const isLocal =
       (asked !== undefined && wantsEarlier !== true) ||
       (last !== undefined && pass.startOffset > logStartOffset)
+    // The remote records are a note, unless this log is all that the caller reads (`isRequired`)
+    // and the read does not follow.
     if (remote !== undefined && !isLocal && this.#options.isPartReported?.() !== true) {
       if (this.#options.isRequired !== true || follow === true)
         notes.push(remoteNote(listed, remote))
@@ -403,6 +409,8 @@ export class LivePartitionReader {
     })
     if (keepsEnd) this.#ends.set(listed, reader.end)
     const last = fs.logNames.at(-1) ?? ''
+    // Only the bytes up to the log end are needed, so a truncation beyond it does not outdate the
+    // listing.
     if (follow !== true && (segment === undefined || last === logFileName(segment)))
       fs.needOnly(last, reader.end.position)
     return reader

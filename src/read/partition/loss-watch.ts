@@ -64,6 +64,7 @@ export class LossWatch {
   watch(pass: ListingPass, selection: SourceSelection): () => ReadEvent | undefined {
     const { startAt, wantsEarlier = false, endOffset: to, follow = false } = selection
     const from = typeof startAt === 'bigint' ? startAt : pass.startOffset
+    // The events to deliver before the pass continues. An undefined entry is the end of the pass.
     const waiting: (ReadEvent | undefined)[] = []
     // A mirror may fill one gap with several placeholder batches, and the report at the first
     // covers them all.
@@ -112,11 +113,15 @@ export class LossWatch {
     return () => {
       while (waiting.length === 0) {
         const event = pass.next()
+        // A cut lets the pass skip a range that a worker has read. A range with a gap to report is
+        // read here instead, so that the report comes in order.
         if (event?.kind === 'cut')
           return {
             ...event,
             skip: (it) => it.gaps.flatMap(absentIn).length === 0 && event.skip(it),
           }
+        // A gap is replaced by its reports, if any. At the first end of the pass, the reports on
+        // the end of the log come before that end.
         if (event?.kind === 'gap') guarded(() => report(absentIn(event)))
         else if (isEndJudged || (event !== undefined && event.kind !== 'tail')) return event
         else {

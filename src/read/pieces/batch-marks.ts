@@ -39,6 +39,10 @@ export interface MarksOptions extends Pick<WalkedRange, 'from' | 'startOffset'> 
 export class BatchMarks {
   readonly #options: MarksOptions
   readonly #all: BatchMark[] = []
+  /**
+   * Three numbers for each transactional batch: its producer id, its base offset, and 1 if it was
+   * taken for aborted, or else 0.
+   */
   readonly #transactions: bigint[] = []
   readonly #gaps: WalkedRange['gaps'][number][] = []
   readonly #leftOut: LeftOutBatch[] = []
@@ -107,6 +111,10 @@ export class BatchMarks {
     return ranges
   }
 
+  /**
+   * Describes the batches after the mark `before`, or from the start of the piece, up to and
+   * including the mark `last`.
+   */
   #range(from: LogPosition, before: BatchMark | undefined, last: BatchMark): PieceRange {
     const { bytes = 0, transactionsLength = 0 } = before ?? {}
     const transactionAt = this.#firstTransaction?.bytes ?? Infinity
@@ -118,6 +126,8 @@ export class BatchMarks {
       nextOffset: BigInt(last.nextOffset),
       startOffset: this.#options.startOffset,
       files: this.#options.filesOf(from.segment, last.at.segment),
+      // A gap that a placeholder batch fills belongs to the range with that batch. Any other gap
+      // ends at a segment's base offset, and belongs to the range that enters that segment.
       gaps: this.#gaps.filter(({ to, isFilled }) =>
         isFilled === true ? isInRange(to) : to > from.segment && to <= last.at.segment,
       ),

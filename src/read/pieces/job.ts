@@ -77,6 +77,7 @@ export interface PieceResult {
   readonly ranges: readonly PieceRange[]
   readonly outputBytes: number
   readonly records: number
+  /** Any other result of the job, whose type depends on the job's kind. */
   readonly facts?: unknown
 }
 

@@ -143,6 +143,8 @@ export class PieceMaker {
     const version = findingsVersion(selection.filter, decoding?.message)
     const { source: stored, marks } = this.#readerFor(piece).read(piece, isSearch)
     const decoded = decoding?.decoded([stored]) ?? [stored]
+    // `chosen` has the latest offsets for `--latest-per-key`, which also leaves out the keys whose
+    // decoded values mark them as deleted.
     const [source = giveUp()] = (piece.chosen && decoding?.withoutDeleted?.(decoded)) ?? decoded
     const maxDecompressedBytes = Math.min(
       selection.maxDecompressedBytes ?? Infinity,
