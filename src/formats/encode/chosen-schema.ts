@@ -84,6 +84,8 @@ export async function chooseSchema(
   choice: SchemaChoice,
   options: SchemaOptions,
 ): Promise<ChosenSchema> {
+  // The subject is `NAME@VERSION#Message` and the path is `FILE#Message`, with optional endings.
+  // The path's message takes precedence.
   const [, named, version, ofSubject] = SUBJECT.exec(choice.subject ?? '') ?? []
   const [, path = '', message = ofSubject] = PATH.exec(choice.path ?? '') ?? []
   const subject = named || (options.topic && `${options.topic}-${part}`)
@@ -106,6 +108,7 @@ export async function chooseSchema(
       hint: `give --schema-registry URL, or --${part}-schema with a directory that holds ${SCHEMAS_PARTITION}`,
     })
   }
+  // x
   const found = await subjects.findVersion(subject, version === undefined ? version : +version)
   const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quotedExcerpt(subject)}`
   if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)
@@ -141,6 +144,7 @@ async function chooseFromFile(
       found.schema === schema ? serializer : await compile(found.schema, message, path, options)
     return withRuleChecks(stored, found, options)
   }
+  // The subject lacks the schema. Only a running registry can add it, and only with `--register`.
   if (!(subjects instanceof RegistrySubjects && options.registers)) {
     const url = options.registry === undefined ? '--schema-registry URL with ' : ''
     throw new InvalidArgumentError(

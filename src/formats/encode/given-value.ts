@@ -54,7 +54,12 @@ export class GivenValue {
    * that it rejects.
    */
   readonly guesses: Guess[] = []
+  /** The kinds of guesses that have been reported already. */
   readonly #noted: ReadonlySet<unknown> | undefined
+  /**
+   * The type name that the input record gives for each node. `isFollowed` says whether the
+   * serializer has written the node as that type.
+   */
   #types: Map<number, { readonly name: string; isFollowed: boolean }> | undefined
 
   /**
@@ -97,6 +102,8 @@ export class GivenValue {
    */
   setTypeNames(node: number, names: unknown): boolean {
     const { json } = this
+    // `names` is a type's name, an object with the names for the members or items, or a pair of
+    // both.
     const [name, inner] = Array.isArray(names) ? (names as unknown[]) : [names, names]
     if (typeof name === 'string') (this.#types ??= new Map()).set(node, { name, isFollowed: false })
     if (!isRecord(inner)) return typeof name === 'string'

@@ -87,6 +87,8 @@ export class JsonNodes {
       if (first === OPEN_OBJECT || first === OPEN_LIST) this.#add(start, end, 1)
       else this.#close(this.#open(), start, end)
     }
+    // The root's range is only the `{` at the start of the source, from which `kindOf` sees an
+    // object.
     this.#close(ROOT, 0, 1)
   }
 

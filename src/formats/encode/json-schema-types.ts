@@ -88,6 +88,8 @@ export function stepsOf(pointer: string): string[] {
 
 function kindsOf(parts: Parts): TextKind[] {
   return [...parts.keys()].flatMap((part): TextKind[] => {
+    // Without `type`, the type is inferred from the values of `enum` or `const`, and `properties`
+    // implies an object.
     const values = part.enum ?? [part.const ?? part.properties]
     const types = part.type ?? values.map((value) => (value === null ? 'null' : typeof value))
     const kinds = [types].flat().flatMap((type) => KINDS.get(type) ?? [])

@@ -51,6 +51,8 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
  */
 function mismatchOf(errors: readonly ErrorObject[]): Mismatch {
   const [deepest] = errors
+    // The complaint of a `null` branch is dropped, because it says nothing about a value that is
+    // not null.
     .filter(({ params }) => errors.length === 1 || params['type'] !== 'null')
     .map(mismatchOfError)
     .sort((a, b) => b.path.length - a.path.length)

@@ -31,8 +31,10 @@ export class PartEncoder {
   readonly #field: InputField
   readonly #schema: ChosenSchema
   readonly #options: PartOptions
+  /** The magic byte and the schema id, which are written before each key or value. */
   readonly #frame: Buffer
   readonly #reader: PartReader
+  /** The first schema GUID that a row has named as its previous id. */
   #firstGuid: string | undefined
 
   constructor(part: 'key' | 'value', schema: ChosenSchema, options: PartOptions) {
@@ -69,6 +71,7 @@ export class PartEncoder {
       const names = this.#field === KEY ? origin?.keyType : origin?.valueType
       const previousId = this.#field === KEY ? origin?.keySchemaId : origin?.valueSchemaId
       const hasPlaces = names === undefined || given.setTypeNames(ROOT, names)
+      // A row that names its previous schema id was decoded when it was exported.
       if (previousId === undefined && !this.#options.isDecoded)
         checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout)
       out.bytes(this.#frame)
@@ -111,10 +114,12 @@ export class PartEncoder {
         throw error
       }
     }
+    // kafkats has produced this JSON itself, so no flag for another notation can help.
     if (author === 'kafkats') return undefined
     if (fitsIn({ isBytea: true })) return "if bytes are in PostgreSQL's hex format, add --bytea"
     if (author === 'user' && SIGNS_OF_BYTES.test(json.jsonOf(ROOT)) && fitsIn({ isNative: true }))
       return "if the input is in the format's own JSON, as a console producer takes it, add --native-json"
+    // The value is one plain cell of a table, which cannot fill a schema that has fields.
     const isCell =
       this.#field === VALUE &&
       origin?.table?.layout.isWholeRow === false &&
@@ -127,6 +132,9 @@ export class PartEncoder {
   /**
    * Records a guess if the value was not written with the types that the row's `keyType` or
    * `valueType` names.
+   *
+   * @param hasNamedParts Whether the value has every member and item for which that field names a
+   * type.
    */
   #checkTypes(given: GivenValue, hasPlaces: boolean): void {
     const field = `${this.#part}Type`

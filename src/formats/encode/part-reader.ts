@@ -1,6 +1,12 @@
 /**
  * Prepares one part of an input row, which is its key or its value, for a serializer. The input may
  * be JSON, plain text, a table's cell or a whole row, and the serializers take only JSON.
+ *
+ * The row's form says how the part was written: as untyped `text`, as the contents of a typed
+ * `string`, as other `json`, or as a whole `row`. A schema's kinds are the sorts of value that it
+ * accepts. The result names the author of its JSON: the `user`, the conversion of text `cells`, or
+ * `kafkats`, whose JSON gets no hints about other notations. A layout `isPrinted` if `read` or
+ * `export` wrote the table.
  */
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
@@ -47,6 +53,7 @@ export class PartReader {
   readonly #json = new JsonNodes()
   readonly #buffer = new RowBuffer()
   readonly #rows = new WeakMap<TableOrigin, TableRows>()
+  /** The converter of cells for the table that was read last. */
   #last: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
 
   constructor(part: 'key' | 'value', serializer: Serializer, options: PartOptions) {
@@ -70,6 +77,8 @@ export class PartReader {
     const form = (this.#field === KEY ? origin?.keyForm : origin?.valueForm) ?? 'text'
     const isText = form === 'text' || form === 'string'
     const from = origin?.table
+    // Binary data can only be a value of a schema that accepts bytes, which gets it as
+    // `{"base64":"…"}`.
     if (!isUtf8(bytes)) {
       if (!isText || !this.#serializer.kinds.includes('bytes'))
         throw looksEncoded(bytes)
@@ -80,9 +89,11 @@ export class PartReader {
     }
     if (isText && !(this.#wantsJson && bytes[0] === OPEN_OBJECT))
       return this.#ofText(bytes, form, from)
+    // The bytes are JSON already, or a text that begins like the object that the schema needs.
     json.scan(source, start, end)
     if (isText || from === undefined)
       return this.#given(from?.text && from.layout.isPrinted ? 'kafkats' : 'user')
+    // The columns of a whole row are matched to the schema's fields, and text cells are converted.
     if (form === 'row') {
       let rows = this.#rows.get(from)
       if (rows === undefined)
@@ -131,6 +142,8 @@ export class PartReader {
     const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
     if (only !== undefined)
       return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
+    // A plain line, or a table with a `valueEncoding` column, may come from `read` or `export`.
+    // Valid JSON in it is then taken as it is, unless the schema could mean it as a string.
     const isPrinted = table === undefined || table.layout.valueEncoding !== -1
     const mayBeJson =
       (this.#wantsJson && kinds.some((kind) => kind !== 'word')) ||

@@ -111,6 +111,7 @@ function mapOf(field: protobuf.MapField, given: GivenValue, node: number, depth:
   const map = Object.create(null) as Record<string, unknown>
   for (const [name, member] of json.membersOf(node)) {
     try {
+      // The node of a member's name directly precedes the node of its value.
       const key = keyOf(field.keyType, json, member - 1)
       if (key in map) throw new Mismatch('it is given twice')
       map[key] = valueOf(field, given, member, depth)
@@ -198,6 +199,8 @@ function findPrintedStruct(
     return message
   } catch (error) {
     if (!(error instanceof Mismatch) || fullNameOf(type) === LIST_VALUE) throw error
+    // The guesses of the failed attempt are discarded. Only an object is read as plain JSON
+    // instead, so a `ListValue` has thrown above.
     guesses.length = count
     const reason = `${quotedExcerpt(fieldAt(error.path))} does not fit the message ${type.name}: ${error.message}`
     given.guess(type, node, () => `is read as plain JSON, because ${reason}`)
@@ -228,6 +231,8 @@ function anyOf(
   const members = json.membersOf(node)
   members.delete('@type')
   const name = fullNameOf(type)
+  // A well-known type with a JSON form of its own is in the member `value`. The fields of any other
+  // message stand beside `@type`.
   const hasOwnForm =
     [ANY, ...STRUCTS].includes(name) ||
     (name.startsWith('.google.protobuf.') && scalarOfMessage(type) !== undefined)

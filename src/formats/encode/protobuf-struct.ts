@@ -45,8 +45,10 @@ export function structOf(
 ): object {
   checkDepth(depth)
   const kind = json.kindOf(node)
+  // `Struct` and `ListValue` have only the field 1, which is a map or a list of `Value`.
   const field = type.fieldsById[type.fullName === STRUCT_VALUE ? FIELDS[kind] : 1]
   if (field === undefined) throw json.mismatch(node, `has no field in ${type.name}`)
+  // A map's entry is a message too, so a map adds two levels of nesting.
   const innerOf = (inner: number): object =>
     structOf(field.resolvedType as protobuf.Type, json, inner, depth + (field.map ? 2 : 1))
   const partOf = (part: number, step: string | number): object => {
@@ -61,6 +63,7 @@ export function structOf(
     if (field.map) {
       const members = [...json.membersOf(node)]
       return Object.fromEntries(
+        // The node of a member's name directly precedes the node of its value.
         members.map(([name, at]) => [stringOf(json, at - 1), partOf(at, name)]),
       )
     }

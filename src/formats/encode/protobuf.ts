@@ -34,6 +34,8 @@ export async function protobufSerializer(
     )
   }
   const candidates = message === undefined ? all : [defaultType]
+  // The message indexes are the positions of a type and of its enclosing messages in the schema
+  // file. A map field declares a hidden nested message, which may shift them.
   const indexesOf = memoized((type: protobuf.Type) => {
     const path = messages.own.get(type) ?? []
     if (messages.countsMaps(path)) {
@@ -88,6 +90,8 @@ function chooseMessage(
     const other = [...named, defaultType].find((each) => each !== type && fits(each, given))
     given.guesses.length = 0
     if (other !== undefined) return { type: other, value: messageFromJson(other, given, ROOT) }
+    // If the value has members that the default message lacks, and nothing named a message, the
+    // hint lists the others.
     const isOfOther = error instanceof Mismatch && !hasFieldsOf(type, given.json, ROOT)
     if (!isOfOther || named.length > 0 || all.length === 1) throw error
     const others = quotedList(

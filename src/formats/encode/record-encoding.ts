@@ -73,6 +73,8 @@ export async function recordEncodingOf(
               values?.encode(table, row, out)
             }
           } finally {
+            // This also runs after an error, so that the rows before the refused one are yielded
+            // first.
             if (row > start) yield { table, start, end: row }
           }
         }

@@ -32,7 +32,10 @@ export interface Serializer {
   readonly kinds: readonly TextKind[]
   /** The top-level fields, by name. Empty unless the schema describes objects. */
   readonly fields: ReadonlyMap<string, SerializerField>
-  /** Whether an object may also have members that are not in `fields`. */
+  /**
+   * Whether an object may also have members that are not in `fields`, as JSON Schema allows by
+   * default.
+   */
   readonly isOpen: boolean
   /** Writes the encoded value, which follows the schema id in the wire format. Throws Mismatch. */
   write(given: GivenValue, out: RowBuffer): void

@@ -23,6 +23,7 @@ interface Column {
   /** The column's field; undefined if the schema has none of that name. */
   readonly field: SerializerField | undefined
   readonly takesNull: boolean
+  /** The test for cells that are already written as the field's JSON, if its type has one. */
   readonly plain: PlainCells | undefined
 }
 
@@ -38,6 +39,7 @@ export class TableRows {
   readonly changesRows: boolean
   readonly #columns = new Map<string, Column>()
   readonly #onNote: (text: string) => void
+  /** The converter of text cells. Undefined unless the table is CSV or TSV. */
   readonly #cells: Cells | undefined
   /**
    * An opening brace followed by the quoted names of the fields. `JsonNodes.assemble` needs a
@@ -46,6 +48,10 @@ export class TableRows {
   readonly #names = new RowBuffer(0)
   /** The members of the last row, which are cached because the next row seldom has others. */
   #members: readonly Member[] = []
+  /**
+   * The start and end of each name and each value of the converted object, as positions in the
+   * buffer of `convert`.
+   */
   readonly #parts: number[] = []
 
   constructor(
@@ -56,6 +62,8 @@ export class TableRows {
     this.#onNote = onNote
     const cells = (this.#cells = text && new Cells(dates, text.delimiter))
     const given = new Set(names)
+    // In CSV, a header may match a field loosely, unless another column has that field's exact
+    // name.
     const findUnnamed = cells && nameFinder([...fields.keys()].filter((name) => !given.has(name)))
     this.changesRows = cells !== undefined
     this.#names.ascii('{')
@@ -106,11 +114,14 @@ export class TableRows {
     const parts = this.#parts
     buffer.length = 0
     buffer.range(this.#names.views, 0, this.#names.length)
+    // Adding `shift` to a position in the row's source gives the position in the row's copy in
+    // `buffer`.
     const shift = buffer.length - row.startOf(ROOT)
     buffer.range(row.source, row.startOf(ROOT), row.endOf(ROOT) - row.startOf(ROOT))
     let count = 0
     let name = ROOT + 1
     for (const { column } of this.#membersOf(row)) {
+      // The node of a member's value directly follows the node of its name.
       const node = name + 1
       name = row.after(node)
       if (column === undefined) continue
@@ -126,6 +137,7 @@ export class TableRows {
             throw withPathStep(column.header, error)
           }
           end = buffer.length
+          // Nothing was written for an empty cell of an optional field, so the member is left out.
           if (end === start) continue
         } else {
           start += margin

@@ -81,6 +81,8 @@ export class WrittenNumbers {
     // whatever the other columns show.
     if (withKnownMark !== undefined && !(isInteger && withKnownMark.includes('.')))
       return withKnownMark
+    // Nothing has shown the mark yet, so `1.234` is assumed to have a decimal point. A later
+    // decimal comma then throws above.
     if (marks.size === 0 && !this.#expectsCommas && !isInteger && text.includes('.')) {
       this.#assumed = text
       return withPoint

@@ -177,6 +177,7 @@ export function layoutOf(
     const exact = names.lastIndexOf(name)
     return exact === -1 ? lowerNames.indexOf(name.trim().toLowerCase()) : exact
   }
+  // A dump is the JSON in which kcat, kcl or rpk prints records. kcat calls the value `payload`.
   const isDump = ['topic', 'partition', 'offset'].every((name) => names.includes(name))
   const isKcat = isDump && find('value') === -1 && names.includes('payload')
   const columns = fieldsOf((field) => find((isKcat ? KCAT_NAMES[field] : undefined) ?? field))
@@ -194,6 +195,8 @@ export function layoutOf(
     }
     columns[field] = column
   }
+  // kcl's `key_base64` or `value_base64` fills the field if there is no plain column. Otherwise it
+  // is the fallback for rows in which that column is null.
   const base64 = (['key', 'value'] as const).flatMap((field) => {
     const column = isDump && (choice?.[field] ?? field) === field ? find(`${field}_base64`) : -1
     if (column === -1) return []
@@ -217,9 +220,12 @@ export function layoutOf(
   )
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only a combination of them shows
-  // that the rows were read from a log.
+  // that the rows were read from a log. A weaker combination still shows that they are meant as
+  // records.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
   const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
+  // The table has the user's own data if a column is unknown. Unless the rows look like records,
+  // any unused column counts too, and so does `topic` or `partition` without the other.
   const hasData =
     dataColumns.length > 0 ||
     (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
@@ -231,7 +237,8 @@ export function layoutOf(
   const areFields =
     !isOfRecords && schemas?.findField !== undefined && namesOf(() => true).every(isField)
   const isType = (name: string): boolean => isPrinted && /^(?:key|value)Type$/.test(name)
-  // The columns are named like the value schema's fields, so the whole row is the value.
+  // The columns are named like the value schema's fields, so the whole row is the value. A table
+  // with a `value` column needs a schema field of that name, and more columns that are fields.
   const fillsFields =
     choice?.value === undefined &&
     (lacksValues
@@ -249,6 +256,8 @@ export function layoutOf(
   const isSurelyWholeRow =
     choice !== undefined &&
     (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
+  // The whole row becomes the value. Without a value column that is so if a flag chose the key, or
+  // if the table does not look like records that merely lack their values.
   if (isSurelyWholeRow || (lacksValues && (isChosen || hasData || isNoRecord))) {
     const { key, timestamp, keyEncoding, undecodedKey } = columns
     const kept = {
@@ -259,8 +268,11 @@ export function layoutOf(
     }
     return { ...WHOLE_ROW, ...kept, base64, plainJson, isFromLog }
   }
+  // From here on each row is a record, and the rest decides which columns are dropped.
   if (!isChosen) refuseIncomplete(columns, dataColumns, choice !== undefined)
   const isExport = has('offset')
+  // An export's unused columns describe its log and are dropped silently, except a key, value or
+  // timestamp that a flag has replaced.
   const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
   const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
   const typeOf = (part: 'key' | 'value'): number =>
@@ -271,6 +283,8 @@ export function layoutOf(
   const dropped = [
     ...new Set([...dataColumns, ...[...unused, ...lostTopic].filter(isLost)]),
   ].filter((name) => name !== names[keyType] && name !== names[valueType])
+  // An import of the user's own table must not drop columns, unless the user has chosen the value
+  // column.
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
   // A `topic` column can be dropped as the records' source only if there is also a `key` column.
   // Otherwise it may be the user's data.

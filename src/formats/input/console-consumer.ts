@@ -76,6 +76,8 @@ export class ConsoleReader implements TextReader {
     const { schemas, file } = this.#origins
     if (this.#checksTabs) this.#checkSample(sample)
     for (const text of recordTexts(bytes.subarray(this.position))) {
+      // The last record of a window is left for the next one, because its value may continue on
+      // another line.
       if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
       to.lines[to.count] = this.line
       if (schemas !== undefined) setNextOrigin(to, { line: this.line, file })
@@ -191,11 +193,14 @@ function fieldsIn(sample: readonly string[]): ConsoleFields {
   }
   const count = records.reduce((least, fields) => Math.min(least, fields.length), 3)
   const firsts = records.map(([first = '']) => first)
+  // The first field holds headers if some record has `NO_HEADERS` there, or if all have three
+  // fields and a colon in the first.
   const hasHeaders =
     (count > 1 && firsts.includes('NO_HEADERS')) ||
     (count > 2 && firsts.every((first) => first.includes(':')))
   const hasKey = count > (hasHeaders ? 2 : 1)
   const last = Number(hasHeaders) + Number(hasKey)
+  // The records without extra tabs show what keys and values look like, for `checkHeaders`.
   const clear = records.filter((fields) => fields.length === last + 1)
   const hasJsonValues = clear.some((fields) => isNested(fields[last] ?? ''))
   const keyForms = new Set(hasKey ? clear.map((fields) => keyForm(fields[last - 1] ?? '')) : [])

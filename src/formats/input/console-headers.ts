@@ -64,8 +64,12 @@ export function checkHeaders(
   const endsLine = first.endsWith('\n')
   const value = text.slice(first.length + 1 + (hasKey ? second.length + 1 : 0))
   const isKeyCut = hasHeaders && hasKey && second.endsWith('\n')
+  // Java indents each frame of a stack trace by a tab, so a line feed, a tab and `at …(` are inside
+  // one field.
   if (endsLine ? STACK_FRAME.test(second) : isKeyCut && STACK_FRAME.test(value))
     throw tabInHeaderError('a stack trace with tabs')
+  // The value has no extra tab or is valid JSON, or there are no headers. Only a line feed before
+  // the value then leaves a doubt.
   if (!hasHeaders || !value.includes('\t') || isNested(value))
     return endsLine || isKeyCut ? 'unclear' : 'clear'
   // If the second field looks like the other records' keys, the extra tabs probably come after the
@@ -78,6 +82,8 @@ export function checkHeaders(
     (first.endsWith('\0') && second === '') ||
     (hasKey && NEXT_HEADER.test(second) && !isNested(second))
   const lastHeader = first.split(BETWEEN_HEADERS).at(-1) ?? ''
+  // The last field is JSON, and follows a usual key or a header of free text, so it is the real
+  // value and the extra tabs precede it.
   const endsWithValue =
     ((hasJsonValues && keyForms.has(keyForm(otherKey))) || FREE_TEXT_HEADER.test(lastHeader)) &&
     isNested(otherValue)

@@ -55,7 +55,9 @@ export class Input {
   /** The size of the file as it is stored; undefined for a pipe or a terminal. */
   readonly sizeInBytes: number | undefined
   readonly #stream: Chunks
+  /** The decompressed bytes. */
   readonly #chunks: PeekableChunks
+  /** The bytes as they are stored, before decompression. */
   readonly #stored: PeekableChunks
   readonly #isWhole: boolean
   #doneBytes = 0

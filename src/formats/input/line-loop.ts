@@ -46,6 +46,10 @@ export function findLineLoop(
 /** Splits many lines into keys and values with one call of WebAssembly. */
 export class LineLoop {
   readonly #calls: Calls
+  /**
+   * The results of the last call, in the module's memory: the bytes used, whether a key was found,
+   * and then the ranges of each row's key and value.
+   */
   readonly #numbers: Int32Array
   /** The part of the module's memory that holds the separator, followed by the input. */
   readonly #bytes: Uint8Array

@@ -47,6 +47,7 @@ export class LineReader implements TextReader {
   readonly longRowHint = String.raw`-D names what ends a record, such as -D '\r' or -D '\0'`
   readonly delimiter: Buffer
   readonly #options: LineOptions
+  /** The fast path in WebAssembly, once a large enough chunk has been read and if it can run. */
   #loop: LineLoop | undefined
   #hasKeys = false
   /** Whether a carriage return before the line feed is dropped. */

@@ -68,6 +68,7 @@ export function withPathColumns(count: number, columns: readonly PathColumn[]): 
     json: () => {
       buffer.length = 0
       buffer.bytes(own.json())
+      // The row's closing brace is replaced by the path columns and a new brace.
       buffer.length--
       buffer.bytes(end)
       return buffer.since(0)

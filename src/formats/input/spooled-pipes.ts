@@ -56,6 +56,7 @@ export class SpooledPipes {
     let pipe = this.#pipes.get(path ?? '-')
     if (pipe === undefined) {
       const input = Input.open(path, options)
+      // A named file can be opened again, so it needs no spool.
       if (input.sizeInBytes !== undefined && !isStdin(path)) return input
       this.#pipes.set(path ?? '-', (pipe = new SpooledPipe(input, this.#options)))
     }
@@ -80,6 +81,10 @@ class SpooledPipe {
   #fileBytes = 0
   /** The pending read of the source. A failed one is kept, so that every reader gets its error. */
   #pull: Promise<void> | undefined
+  /**
+   * `open` while the pipe is being spooled, `ended` once all of it is, and `dropped` once the spool
+   * has been discarded.
+   */
   #state: 'open' | 'ended' | 'dropped' = 'open'
   /** The time at which the first look-ahead began, from `performance.now()`. */
   #lookAheadSince: number | undefined
@@ -91,8 +96,14 @@ class SpooledPipe {
     this.#source = input.chunks()[Symbol.asyncIterator]()
   }
 
+  /**
+   * Yields the bytes for the main read: first through the spool, and directly from the pipe once
+   * the spool is dropped.
+   */
   async *read(): AsyncGenerator<Buffer, void, void> {
     yield* this.#chunks(async () => {
+      // Spooling continues while memory has room, a look-ahead may still want the bytes, or a read
+      // of the pipe is pending, whose chunk would otherwise be lost.
       const isAwaited = this.#lookAheadSince !== undefined && this.#leftMs > 0
       if (this.#memoryBytes < MAX_MEMORY_BYTES || isAwaited || this.#pull !== undefined)
         return this.#pulled().then(() => true)
@@ -102,6 +113,10 @@ class SpooledPipe {
     if (this.#state === 'dropped') yield* { [Symbol.asyncIterator]: () => this.#source }
   }
 
+  /**
+   * Yields the bytes for a look-ahead, from the beginning until the pipe ends or `maxWaitMs` has
+   * passed.
+   */
   readAgain(): AsyncGenerator<Buffer, void, void> {
     const since = (this.#lookAheadSince ??= performance.now())
     return this.#chunks(async () => {
@@ -144,6 +159,7 @@ class SpooledPipe {
     }
   }
 
+  /** Reads the next chunk of the pipe into the spool. Concurrent callers share one read. */
   #pulled(): Promise<void> {
     return (this.#pull ??= this.#source.next().then((next) => {
       if (this.#state === 'dropped') return

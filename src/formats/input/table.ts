@@ -118,6 +118,9 @@ export class Table {
    * The last text of each column that seldom changes, so that no new string is made for each row.
    */
   readonly #words: ({ readonly bytes: Uint8Array; readonly text: string } | undefined)[] = []
+  /**
+   * The last row's topic and partition, and the partition directory's name that was made of them.
+   */
   #partition: { topic?: unknown; partition?: unknown; name?: string | undefined } = {}
 
   /**
@@ -258,6 +261,8 @@ export class Table {
     const row = this.#withPathColumns?.(sourceRow) ?? sourceRow
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
+    // A column that was taken for the index of pandas is the user's data if it holds more than a
+    // row number.
     if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
       throw this.#droppedData()
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
@@ -310,6 +315,7 @@ export class Table {
     else to.setBytes(to.count, field, this.#bytesOf(row, column, encodingColumn, name))
   }
 
+  /** Returns the bytes of a row's key or value, or null. */
   #bytesOf(
     row: Row,
     column: number,
@@ -319,6 +325,8 @@ export class Table {
     const kind = column === -1 ? 'null' : row.kindOf(column)
     if (kind === 'null') {
       if (this.#isDecodedNull(row, field)) return JSON_NULL
+      // An export puts the bytes that it could not decode into a second column, and leaves this one
+      // null.
       const undecoded = field === 'key' ? this.#layout.undecodedKey : this.#layout.undecodedValue
       return undecoded === -1 || undecoded === column
         ? null
@@ -330,6 +338,8 @@ export class Table {
       return decodeCell(bytes, encoding, field)
     }
     if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
+    // The cell is JSON. `{"base64":"…"}` stands for those bytes, and other JSON is stored as text
+    // where the layout allows that.
     const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
     if (exact !== undefined) return exact
     if (!this.#layout.takesJson) throw notBytes(bytes, field)
@@ -423,6 +433,8 @@ export class Table {
     const { decoders, columns } = this.#options
     for (const part of this.#mayBeDecoded) {
       const decoder = decoders?.[part] ?? this.#wordOf(row, this.#layout[`${part}Decoder`])
+      // Without a decoder's name, a schema id shows that the row was decoded. With one, every part
+      // that is present was.
       const isDecoded =
         decoder === undefined
           ? row.kindOf(this.#layout[`${part}SchemaId`]) !== 'null'
@@ -435,6 +447,7 @@ export class Table {
     const layout = this.#layout
     const topic = this.#wordOf(row, layout.topic)
     const partition = this.#wordOf(row, layout.partition) ?? null
+    // A partition's number without a topic names no partition directory.
     if (topic === undefined && row.kindOf(layout.partition) === 'json') return undefined
     if (topic !== this.#partition.topic || partition !== this.#partition.partition) {
       const name = partitionNameOf(topic?.replace(ESCAPED_TOPIC, ''), partition)

@@ -94,6 +94,8 @@ export async function formatOf(
     )
   }
   const isGuessed = format === undefined
+  // Without CSV flags, even an input that is named as CSV or TSV may be the output of
+  // kafka-console-consumer, which is checked below.
   if (!isGuessed && (hasCsvOptions || !isTable)) return { format, isGuessed }
   const text = asciiOf(start)
   if (isConsoleOutput(text)) return { format: 'console', isGuessed }
@@ -122,6 +124,7 @@ export async function* textRecords(
   let chunks =
     isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options.charset)
   const isAnyJson = format === 'json' || (format === 'ndjson' && options.isGuessed === true)
+  // JSON that has one member for each column is transposed into an object for each row.
   if (isAnyJson && mayBeColumnObject(start)) chunks = asRowObjects(chunks)
   const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
   yield* recordsIn(chunks, readerOf(format, { ...options, onNote: filler.onNote }), filler)
@@ -170,6 +173,8 @@ export async function* lineRecords(
       : form === 'bytes'
         ? input.chunks()
         : withoutByteOrderMark(input)
+  // With a custom delimiter the reader drops no CR itself, so CR LF becomes LF here, unless the
+  // delimiter contains a CR.
   const hasLines = form === 'text' || (form === 'clean' && delimiter?.includes(LINE_FEED) === true)
   if (hasLines && delimiter?.includes(CARRIAGE_RETURN) === false) chunks = withoutReturns(chunks)
   const groups = recordsIn(chunks, reader, filler)

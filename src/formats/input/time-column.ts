@@ -66,7 +66,9 @@ interface TimeOptions {
 export class TimeColumn {
   readonly #options: TimeOptions
   #sample: readonly string[] = []
+  /** The line of the first row that has a timestamp. */
   #firstWithTime: number | undefined
+  /** The line of the first row that has none. */
   #firstWithout: number | undefined
 
   constructor(options: TimeOptions) {
@@ -162,6 +164,10 @@ export class TimeColumn {
     )
   }
 
+  /**
+   * Describes the kind of date that a number seems to be, for a message. Returns undefined if it
+   * looks like none.
+   */
   #dateFormOf(digits: string): string | undefined {
     if (COMPACT_DATE.test(digits)) return 'a date'
     if (this.#firstWithTime !== undefined) return undefined

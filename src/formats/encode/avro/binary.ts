@@ -1,7 +1,9 @@
 /**
  * The encoders of Avro's `bytes` and `fixed`, and of their logical types: decimal, big-decimal,
- * uuid and duration. `to.conversions` counts the values that `read` would print differently than
- * they were given, by which a union chooses its branch.
+ * uuid and duration. An encoder's `jsonKinds` are the kinds of JSON node that it accepts, and its
+ * `kinds` say how a CSV cell is read for it. `to.conversions` counts the values that `read` would
+ * print differently than they were given, by which a union chooses its branch. "Native" means
+ * Avro's own JSON encoding.
  */
 import { hyphenatedUuid } from '../../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../../base/bytes/varint.ts'
@@ -38,6 +40,10 @@ const CODE_POINTS: NativeBytes = {
   isLikely: (text) => /[\x80-\xff]/.test(text),
 }
 
+/**
+ * The part of an encoder that depends on the logical type. `bytesOf` returns the value's bytes
+ * without their length.
+ */
 interface Contents extends Pick<AvroEncoder, 'takes' | 'kinds'> {
   readonly bytesOf: (node: number, to: AvroWriter) => Uint8Array
 }
@@ -139,7 +145,8 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
     const isConverted = decimal.scale !== scale || !isPrinted(json, node)
     if (isConverted) to.conversions++
     // The string may be meant as bytes in Avro's JSON encoding. A missing trailing zero, as in
-    // "19.9", is no sign of that, but a whole number in quotes is.
+    // "19.9", is no sign of that, but a whole number in quotes is, and so is a union's wrapper
+    // `{"bytes": …}`.
     if (
       (to.wrapped === node || (isConverted && decimal.scale <= 0)) &&
       json.kindOf(node) === 'string'
@@ -181,6 +188,7 @@ function bigDecimalBytes(node: number, to: AvroWriter): Uint8Array {
   }
   const { unscaled, scale } = decimalOf(json, node)
   if (!isPrinted(json, node)) to.conversions++
+  // The end of the output serves as scratch space, and is removed again.
   const start = out.length
   to.withLength(twosComplement(unscaled))
   to.long(scale)

@@ -1,7 +1,8 @@
 /**
- * The encoders that write JSON as Avro's primitive types, apart from `bytes`. `to.conversions`
- * counts the values that `read` would print differently than they were given, by which a union
- * chooses its branch.
+ * The encoders that write JSON as Avro's primitive types, apart from `bytes`. An encoder's
+ * `jsonKinds` are the kinds of JSON node that it accepts, and its `kinds` say how a CSV cell is
+ * read for it. `to.conversions` counts the values that `read` would print differently than they
+ * were given, by which a union chooses its branch.
  */
 import { hasEscapes } from '../../../base/text/json-scan.ts'
 import type { AvroObject } from '../../decode/avro/simplified-schema.ts'

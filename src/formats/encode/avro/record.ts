@@ -79,6 +79,8 @@ function defaultWriter(type: AvroEncoder, defaultJson: string | undefined): Fiel
   return (to) => {
     const { out } = to
     if (defaultJson === undefined) throw new Mismatch('it is missing, and has no default')
+    // `read` would print the default that the input left out, so a union prefers a record that
+    // needs none.
     to.conversions++
     if (!isTried) {
       isTried = true

@@ -1,3 +1,17 @@
+/**
+ * Compiles an Avro schema into a tree of encoders (`AvroEncoder` in formats/encode/avro/writer.ts),
+ * which write a JSON value in Avro's binary encoding. A `node` is the number of a JSON value or
+ * member name, in the order of the text.
+ *
+ * Besides `write`, an encoder describes its type for others:
+ *
+ * - `jsonKinds` are the kinds of JSON node that can fit it, by which a union narrows down its
+ *   branches.
+ * - `kinds` say how untyped text, such as a CSV cell, is converted for it: `word` is a string
+ *   without surrounding blanks, and `nested` is an object or a list.
+ * - `ambiguityGroup` names the types that one value can fit alike, such as a record and a map. A
+ *   union tells the user if a value fits two branches of one group.
+ */
 import { decodeVarint } from '../../../base/bytes/varint.ts'
 import type { Schema } from '../../../kafka/schema-types/schema.ts'
 import type { AvroType } from '../../../kafka/schema-types/avro/parse.ts'
@@ -36,7 +50,9 @@ export async function avroSerializer(schema: Schema): Promise<Serializer> {
       const start = out.length
       type.write(ROOT, new AvroWriter(given, out))
       if (type.name !== 'bytes') return
-      // If the whole schema is `bytes`, Confluent's serializers write the value without its length.
+      // If the whole schema is `bytes`, Confluent's serializers write the value without its length,
+      // so the contents are moved over the length. `reserve(0)` only returns the output's current
+      // buffer.
       const bytes = out.reserve(0)
       const first = decodeVarint(bytes, start, out.length)?.next ?? start
       out.length = start + bytes.copy(bytes, start, first, out.length)
@@ -137,6 +153,7 @@ function mapType(type: AvroEncoder): AvroEncoder {
       if (members.size > 0) to.long(members.size)
       for (const [name, member] of members) {
         try {
+          // The map's key is the member's name, whose node directly precedes the node of its value.
           STRING_ENCODER.write(member - 1, to)
           type.write(member, to)
         } catch (error) {

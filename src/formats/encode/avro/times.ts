@@ -68,6 +68,8 @@ function countType(integer: AvroEncoder, time: TimeType, isInteger: boolean): Av
     kinds: isInteger ? ['integer', kind] : [kind],
     write(node, to) {
       const { json } = to
+      // The usual spellings of ISO 8601 take a fast path. A text counts as a conversion, because
+      // `read` prints the stored number.
       const plain = kind === 'time' ? undefined : findPlainTime(json, node, kind)
       if (plain !== undefined) {
         to.conversions++
@@ -75,6 +77,8 @@ function countType(integer: AvroEncoder, time: TimeType, isInteger: boolean): Av
       }
       if (!isInteger && kind !== 'time' && json.kindOf(node) === 'string')
         refuseCompactTime(json.textOf(node))
+      // A number, also in quotes, is stored as it is, with a note if it seems to be in another
+      // unit.
       if (json.kindOf(node) === 'number' || parseScaledDecimal(json.textOf(node)) !== undefined) {
         integer.write(node, to)
         return checkUnit(to.given, node, type, what, unit)

@@ -2,6 +2,11 @@
  * Chooses the branch of an Avro union for a JSON value, which usually does not name it. Where the
  * choice is doubtful, it records a guess, which becomes a note to the user
  * (formats/encode/given-value.ts).
+ *
+ * A value is wrapped if it is written as `{"branch": value}`, as in Avro's own ("native") JSON
+ * encoding. A conversion is a value that `read` would print differently than it was given. Nodes
+ * are numbered in the order of the text, so an object's first name is `node + 1`, its first value
+ * is `node + 2`, and `json.after(node)` is the first node outside it.
  */
 import { memoized } from '../../../base/collections/memoized.ts'
 import { quotedList } from '../../input/record-groups.ts'
@@ -44,6 +49,8 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
     const named = hasOneMember ? typesNamed(json.textOf(node + 1), wrapped, nameOf) : undefined
     const { isNative } = given.notation
     if (named?.length) return isNative ? named : [...branchesFor(kind), ...named]
+    // Avro's JSON encoding wraps every value but null. The JSON that was made from a text cell is
+    // never wrapped.
     if (!isNative || kind === 'null' || given.author === 'cells') return branchesFor(kind)
     throw json.mismatch(
       node,
@@ -52,6 +59,7 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
     )
   }
   const noBranch = `fits none of the types ${names}`
+  // The branch that the input record names is tried first. If it does not fit, all candidates are.
   const decide = (
     candidates: readonly UnionChoice[],
     node: number,
@@ -77,6 +85,8 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
       const first = candidates[0]
       if (first === undefined) throw to.json.mismatch(node, noBranch)
       if (candidates.length === 1) return writeBranch(first, node, to)
+      // The choice for an object or list is cached, because an enclosing union writes it once for
+      // each candidate that it tries, and then again.
       const all = (to.choices ??= new Map<AvroEncoder, Map<number, UnionChoice | Mismatch>>())
       const choices = all.get(union) ?? new Map<number, UnionChoice | Mismatch>()
       all.set(union, choices)
@@ -159,6 +169,8 @@ function choose(
       // An unknown field suggests that another record is meant, so this error ranks last.
       const isUnknown = choice.type.fields?.has(String(error.path[0])) === false
       const length = isUnknown ? 0 : out.length
+      // The error of a branch that the value names always wins. Otherwise only an error inside the
+      // value says more than `noBranch`.
       if (choice.isWrapped || (error.path.length > 0 && length > (nearest?.length ?? -1)))
         nearest = { error, length }
     }

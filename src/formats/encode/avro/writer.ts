@@ -18,10 +18,11 @@ export interface AvroEncoder {
   readonly takes: readonly JsonNodeKind[]
   /** The kinds of value as which a text cell may be read for the type. */
   readonly kinds: readonly TextKind[]
+  /** The fields of a record, or of the record that is a union's only branch besides null. */
   readonly fields?: ReadonlyMap<string, SerializerField> | undefined
   /**
    * The group of types that one JSON value can fit alike. A union may have several branches of one
-   * family, which mean different things to consumers, so choosing among them gets a note.
+   * group, which mean different things to consumers, so choosing among them gets a note.
    */
   readonly family?: 'object' | 'enum' | 'fixed' | 'time' | undefined
   /** Writes a node. Throws Mismatch if it does not comply. */
@@ -74,6 +75,7 @@ export class AvroWriter {
     }
   }
 
+  /** Writes bytes after their length, as Avro stores `bytes` and `string`. */
   withLength(bytes: Uint8Array): void {
     this.long(bytes.length)
     this.out.bytes(bytes)

@@ -17,6 +17,8 @@ export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<
     reader: Reader,
     isInTaggedField: boolean,
   ): ReturnType<FindTagged> => {
+    // A union's index that names no branch counts as a find, because the value cannot be checked.
+    // An empty path means the current value.
     if (type === undefined) return []
     switch (type.kind) {
       case 'null':

@@ -80,6 +80,10 @@ function schemasOfMember(node: JsonNode, name: string): JsonNode[] {
   return subschemasOf(node, ['patternProperties']).concat(declared)
 }
 
+/**
+ * Returns the schemas with all those that describe the same value, through `SAME_VALUE_KEYWORDS` or
+ * `$ref`.
+ */
 function withCombined(given: readonly JsonNode[]): JsonNode[] {
   const nodes = new Set(given)
   for (const node of nodes)
