@@ -72,6 +72,8 @@ function trustedIn(store: Store): Buffer {
     each.subject === each.issuer && each.verify(each.publicKey)
   const texts = new Set(store.blocks.filter((each) => !each.isUntrusted).map(({ text }) => text))
   const trusted = all.filter((each) => texts.has(String(each)) || isRoot(each))
+  // The other certificates are needed if none is trusted, or if some are untrusted and the store
+  // has a root to which they can lead.
   const needsRest = trusted.length === 0 || (trusted.length < all.length && all.some(isRoot))
   return needsRest ? rootsOnly(all.join('')) : Buffer.from(trusted.join(''))
 }

@@ -105,6 +105,7 @@ async function listAt(
       if (code === ERROR_CODES.NONE) continue
       const isTransient =
         RETRIABLE_ERRORS.has(errorName(code)) && code !== ERROR_CODES.CORRUPT_MESSAGE
+      // An optional target fails the partition only with an error that a retry may overcome.
       if (target.isOptional === true && !isTransient) continue
       return refusal(errorName(code), `broker ${leader} returns no offset of ${name}`)
     }

@@ -63,6 +63,7 @@ export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<
     lifetimeMs = Number(sessionLifetimeMs)
     return authBytes.toString()
   }
+  // Only the IAM login of Amazon MSK has `sign`.
   if ('sign' in login) {
     const proof = await login.sign(channel.host)
     if (login.mechanism === 'OAUTHBEARER') await withToken(step, proof)

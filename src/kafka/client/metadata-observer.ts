@@ -69,6 +69,7 @@ const TRANSIENT_ERRORS: readonly ErrorName[] = [
 export class MetadataObserver {
   readonly #options: ObserverOptions
   readonly #log = new ObservedLog()
+  /** The address and cluster id of the first controller that answered. */
   #first: AnsweredClusterId | undefined
   #connection: NodeConnection | undefined
   /**
@@ -78,6 +79,7 @@ export class MetadataObserver {
   #next = 0
   #leader: { readonly id: number; readonly address: Address | undefined } | undefined
   #leaderEpoch = 0
+  /** Whether the log has ever caught up with the leader's high watermark. */
   #isCurrent = false
   #failure: KafkatsError | undefined
   #replicaId = NO_REPLICA
@@ -233,11 +235,15 @@ export class MetadataObserver {
     if (data.errorCode !== ERROR_CODES.NONE)
       return this.#handleError(node, data.errorCode, isNewLeader)
     const { divergingEpoch, snapshotId } = data
+    // The leader names a snapshot instead of returning records. One that ends before the committed
+    // offset shows that the controllers have lost metadata.
     if (snapshotId?.endOffset !== undefined && snapshotId.endOffset >= 0n) {
       const end = { offset: snapshotId.endOffset, epoch: snapshotId.epoch ?? 0 }
       if (end.offset < this.#log.committed.offset) throw this.#lossAt(node, end)
       return this.#readSnapshot(node, end)
     }
+    // The leader's log diverges from this one. Only records that are not committed may be
+    // truncated.
     if (divergingEpoch?.endOffset !== undefined && divergingEpoch.endOffset >= 0n) {
       const end = { offset: divergingEpoch.endOffset, epoch: divergingEpoch.epoch ?? 0 }
       if (this.#log.truncate(end)) return

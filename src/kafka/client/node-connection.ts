@@ -168,6 +168,8 @@ export class NodeConnection {
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
     try {
+      // The promise of the response is wrapped in an object, so that the queue moves on once the
+      // request is sent.
       const { response } = await this.#queue.enqueue(async () => {
         await this.#makeRoom()
         return { response: this.#track(this.#exchange(exchange, version, value, pause)) }

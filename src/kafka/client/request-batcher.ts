@@ -115,6 +115,10 @@ export class RequestBatcher<Item, Answer> {
     else lane.defer(work)
   }
 
+  /**
+   * Removes and returns the items of the next request: the oldest item of each key, up to the first
+   * one that exceeds the size limit. The first item is always taken.
+   */
   #takeNext(waiting: Set<Waiting<Item, Answer>>): Waiting<Item, Answer>[] {
     const { keyOf, maxSize } = this.#rules
     const taken = new Map<string | bigint, Waiting<Item, Answer>>()

@@ -161,6 +161,8 @@ export class TopicProducer {
       const response = outcome instanceof Map ? outcome.get(to.partition) : undefined
       if (response?.errorCode === ERROR_CODES.NONE) return response.baseOffset
       window = 1
+      // The first batch has failed. The requests of those behind it are awaited and forgotten, so
+      // that the batches are sent again in order.
       for (const batch of sent) {
         await batch.outcome
         batch.outcome = undefined
@@ -228,6 +230,8 @@ export class TopicProducer {
       timeoutMs: Math.floor(REPLICATION_SHARE * cluster.settings.requestTimeoutMs),
       topicData: [{ name: batches[0]?.to.topic ?? '', topicId: ZERO_UUID, partitionData }],
     }
+    // The connection is opened first, because a failure to connect does not mean that a batch may
+    // have arrived.
     await cluster.reach(leader, PRODUCE)
     const { responses, throttleTimeMs = 0 } = await cluster
       .send(leader, PRODUCE, request)

@@ -71,6 +71,7 @@ export async function acceptedConfigs(
       } else refused.set(name, error)
     }
   }
+  // If no change was accepted and the cluster rejects `from` too, the changes are not to blame.
   return configs === from && (await ask(from)) !== undefined ? all : { configs, refused }
 }
 

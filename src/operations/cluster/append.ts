@@ -1,7 +1,9 @@
 /**
  * Appends records to a topic of a running cluster, for the commands `append`, `import` and `copy`.
  * The records come from a feed, a function that passes them to a sink. A preview is a second
- * reading of the same input, which lets the checks see every record before the first is sent.
+ * reading of the same input, which lets the checks see every record before the first is sent. A
+ * survey is a summary of the records that have been seen, and a placing is the rule that gives each
+ * record its partition.
  */
 import { type Cluster, type ClusterClientOptions, withCluster } from '../../kafka/client/cluster.ts'
 import { isClusterError } from '../../kafka/client/refusal.ts'
@@ -104,6 +106,8 @@ export function copyToCluster(
       const watched = preview && (options.chooser?.watching(preview) ?? preview)
       if (watched !== undefined) await walkFeed(await watched(), survey.add)
     } catch (failure) {
+      // With `keepsEarlier`, an invalid record only ends the preview, because the records before it
+      // are still to be sent.
       if (!(keepsEarlier && failure instanceof InvalidInputError)) return { totals: [], failure }
     }
     const moved = new MovedRecords()
@@ -133,6 +137,7 @@ export function copyToCluster(
         // The first records of a pipe show whether the topic must be created with retention off.
         send = async () => {
           await feed(deferredSink(survey.add, async () => sinkOf(await open(await checks.run()))))
+          // The pipe had no records, and the topic is created nevertheless.
           if (appender === undefined) await sinkOf(await open(checked))
         }
       } else {
@@ -145,6 +150,8 @@ export function copyToCluster(
         }
       }
     } catch (failure) {
+      // A record that the topic would reject is a failure of the outcome. The errors of the
+      // destination are thrown.
       if (failure === checks.rejection) return { totals: [], failure }
       throw failure
     }

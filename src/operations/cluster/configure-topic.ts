@@ -121,6 +121,8 @@ async function planCreation(
     createTopic(cluster, { name, partitions, configs }, { validateOnly: true })
   const isAskedFor = partitions !== undefined || Object.keys(given).length > 0
   await requireAllowed(given, validate)
+  // `planned` is the cluster's description of the topic from the latest validation that succeeded,
+  // and `changes` holds the configs to create it with. `add` updates both.
   let planned = await validate(given).catch((error: unknown) => {
     // A cluster may create a topic for a producer, and still refuse this request.
     if (isAskedFor || !isForbidden(error)) throw error
@@ -152,6 +154,9 @@ async function planCreation(
     if ((await add({ [key]: value })) === undefined) inherited[key] = value
   }
 
+  // Retention is turned off if the topic's limits would delete records of the input. It is also
+  // turned off if the topic may keep less than the source, whose configs are hidden or whose
+  // compaction the topic does not get.
   const count = planned?.partitions ?? partitions
   const expected = describedNow()?.effective ?? changes
   const accepted = acceptedLimits(given, expected)
@@ -168,6 +173,9 @@ async function planCreation(
     Object.keys(off).length > 0 && (mayKeepLess || limits.findExcess(survey) !== undefined)
   const objection = turnsOff ? await add(off) : undefined
 
+  // A topic that needs no configs and no partition count is left to automatic creation, as for a
+  // producer. If the user has asked for neither, no topic is created in a cluster that has turned
+  // automatic creation off.
   const isByProducer = !isAskedFor && changes === given
   if (!isAskedFor && !isByProducer && (await autoCreatesTopics(cluster)) === false)
     throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`, {
@@ -362,6 +370,8 @@ async function hasRecords(cluster: Cluster, topic: string): Promise<boolean> {
     HIGH_WATERMARK,
   ])
   return [...listed.values()].some(
+    // A partition's result is a function that returns its offsets, or an error. After an error the
+    // partition may have records.
     (at) => typeof at !== 'function' || at(HIGH_WATERMARK).offset > at(LOG_START).offset,
   )
 }

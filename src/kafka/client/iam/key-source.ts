@@ -52,6 +52,7 @@ export class KeySource {
     try {
       this.#keys = await this.#request(region)
     } catch (error) {
+      // A failed renewal is ignored while the previous keys have not expired.
       if (this.#keys?.expiration === undefined || this.#keys.expiration.getTime() <= wallClockMs())
         throw error
     }

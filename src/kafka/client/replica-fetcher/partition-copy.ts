@@ -151,6 +151,7 @@ export class PartitionCopy {
       appended = this.#append(records)
     }
     this.highWatermark = highWatermark
+    // The copy follows the leader's log start offset, but not beyond its own high watermark.
     const start = logStartOffset < log.highWatermark ? logStartOffset : log.highWatermark
     if (start > log.logStartOffset) log.incrementLogStartOffset(start)
     return appended
@@ -212,6 +213,7 @@ export class PartitionCopy {
     else if (range.logStartOffset > logEndOffset) {
       const isNew = logEndOffset === log.logStartOffset
       log.truncateFullyAndStartAt(range.logStartOffset)
+      // An empty copy at offset 0 has not begun yet, so it has missed nothing.
       if (!isNew || logEndOffset > 0n) this.#onMissed(logEndOffset, range.logStartOffset)
     }
   }

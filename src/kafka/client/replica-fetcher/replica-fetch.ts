@@ -98,6 +98,8 @@ export async function fetchCopies(
 function topicsOf(copies: readonly FetchPosition[], limits: FetchLimits): FetchTopic[] {
   // Before Kafka 2.8 all topics have the zero id.
   const keys = copies.map(({ topicName, topicId }) => topicName ?? topicId)
+  // This many extra topic entries fit, beyond one for each topic. Only the last `spare` partitions
+  // may therefore begin an extra entry.
   const spare = MAX_ELEMENTS - copies.length - new Set(keys).size
   const topics: FetchTopic[] = []
   const latest = new Map<string, FetchPartition[]>()

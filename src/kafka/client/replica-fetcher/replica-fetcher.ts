@@ -107,7 +107,10 @@ export interface ReplicaFetcherOptions {
    * the same error.
    */
   readonly onFailure?: (error: unknown) => void
-  /** Called before each request and each piece of a response, so that the fetcher can yield to other work. */
+  /**
+   * Called before each request and each piece of a response, so that the fetcher can yield to other
+   * work. A piece has at most {@link BATCHES_AT_ONCE} batches.
+   */
   readonly pause?: Pause | undefined
 }
 
@@ -252,7 +255,10 @@ export class ReplicaFetcher {
     }
   }
 
-  /** The partitions for the next fetch. */
+  /**
+   * Returns the partitions for the next fetch. With `once`, the others wait until all partitions
+   * with `isFirst` are done.
+   */
   #dueOf(led: readonly FollowedPartition[]): FollowedPartition[] {
     const now = performance.now()
     const hasFirst = [...this.#followed.values()].some(({ isFirst, isDone }) => isFirst && !isDone)
@@ -315,6 +321,8 @@ export class ReplicaFetcher {
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', left))
         continue
       }
+      // A follower skips a response that would change nothing. A partition that has failed is not
+      // skipped, because applying the response clears its error.
       const isSound = session !== undefined && followed.problem === undefined
       if (isSound && followed.copy.isUpToDateWith(response)) continue
       const truncation = truncationFor(followed.copy, response, rangeOf)
@@ -332,6 +340,12 @@ export class ReplicaFetcher {
     return bytes
   }
 
+  /**
+   * Applies one partition's response a few batches at a time, and yields in between. It stops if
+   * the copy has been changed or removed meanwhile.
+   *
+   * @returns how many bytes were appended
+   */
   async #applyInPieces(
     followed: FollowedPartition,
     response: PartitionData,
@@ -443,6 +457,8 @@ export class ReplicaFetcher {
     if (!isWanted()) return
     truncation.finish()
     const { fetchOffset, lastFetchedEpoch } = copy.end
+    // The truncation has changed nothing, so the next fetch would get the same response. The error
+    // makes the partition back off.
     if (fetchOffset === requested.fetchOffset && lastFetchedEpoch === requested.lastFetchedEpoch) {
       const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
       throw refusal('OFFSET_OUT_OF_RANGE', `the leader of ${copy.name} has no ${at}`)
