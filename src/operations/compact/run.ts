@@ -141,7 +141,7 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
         }
       }
       // The run on the disk reuses the counts from the run in memory. `takesKept` says that the
-      // pass removes records which the topic's own configs would keep.
+      // pass removes records which a mirror is meant to keep.
       const removes = cleaned !== null && cleaned.recordsAfter < cleaned.recordsBefore
       return {
         ...outcome,

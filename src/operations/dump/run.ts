@@ -140,7 +140,7 @@ export function* dumpSource(
   )
   /**
    * Returns the function that dumps a file of this partition. It leaves out files that are outside
-   * the range, and calls `pieces` for the others.
+   * the range, and calls `dumpOneFile` for the others.
    */
   function piecesIn(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
     if (search !== undefined) lossesFromByDir.set(partition.dir, search.lossesFrom)

@@ -33,8 +33,8 @@ export interface CopyFile {
 }
 
 /**
- * The form in which a copy holds its batches. A `packed` file can only be opened by another
- * program.
+ * The form in which a copy holds its batches: `batches` is a plain segment, `gzipped` is a gzipped
+ * one, and a `packed` file can only be opened by another program.
  */
 export type CopyForm = 'batches' | 'gzipped' | 'packed'
 

@@ -111,6 +111,8 @@ function* eventsOf(
     const records = (): SelectedRecords => new SelectedRecords(whole, window)
     yield { kind: 'batch', batch: whole, segment, position, records }
   }
+  // Damage is judged after the walk, because only then is it known whether any batch of the file is
+  // compressed.
   const wanted = { filter: selection.filter, offsets, isInternal }
   const fault = faults.find((range) => mayHoldRecord({ ...range, file, hasCompression }, wanted))
   if (fault !== undefined) yield { kind: 'damage', error: fault.error }

@@ -67,6 +67,7 @@ export function mayHoldRecord(
   file.read(bytes, 0, length, position)
   const hasHeader = bytes[MAGIC_POSITION] === MAGIC_VALUE_V2
   if (hasHeader && length <= RECORD_BATCH_OVERHEAD) return false
+  // The header's offsets speak for all the bytes only if its size field reaches to their end.
   const isOneBatch = hasHeader && bytes.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES >= length
   if (isOneBatch && offsets.runCount > 0) {
     const first = bytes.readBigInt64BE(OFFSET_POSITION)
@@ -75,6 +76,8 @@ export function mayHoldRecord(
   }
   const isCompressed =
     hasHeader && (bytes.readUInt8(LOW_ATTRIBUTES_POSITION) & COMPRESSION_MASK) !== 0
+  // Bytes that are or may be compressed cannot be searched for a text, and without a filter there
+  // is no text to look for.
   if (isCompressed || (hasCompression && !isOneBatch) || filter === undefined) return true
   return (
     filter.mayBeIn(bytes, 0, length) &&

@@ -58,6 +58,8 @@ export async function checkFilters(
   const topics = Map.groupBy(selected, ([{ topic }]) => topic)
   const isPart = topics.size > 1
   const refusals = new Map<string, Refusal>()
+  // If there are several topics (`isPart`), a refusal is recorded instead of thrown, so that the
+  // error can name all refused topics. A refused topic skips the later checks.
   const forEachTopic = async (
     check: (own: Selected, topic: string) => Promise<void>,
   ): Promise<void> => {

@@ -66,6 +66,8 @@ export async function refuseUncomparedKeys(
       const containedKeys = keys.filter((_, index) =>
         wanted[index]?.every((word) => words.has(word)),
       )
+      // The record's key must differ in form from all the user's keys. The hint is then made from
+      // those keys whose words it contains.
       hint = otherFieldsHint(record, keys) && otherFieldsHint(record, containedKeys)
       return hint !== undefined
     },
@@ -100,6 +102,8 @@ export async function refuseSecondKeyForm(
       if (!wanted) return false
       const own = findEncodedKey(record, options)
       const isWhole = wordsOfKey(key).length === wordsOfKey(wanted).length
+      // The record's key ends with one of the user's keys. It is a second form if it was written
+      // with a schema, or if it has no further words and only wraps the key in a field.
       if (own?.hasSchema === true) hint = `the topic ${own.hint}`
       else if (isWhole && otherFieldsHint(record, keys) !== undefined)
         hint = `to erase that one too, add --key ${shellQuoted(key.toString())}`

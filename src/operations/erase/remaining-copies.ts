@@ -75,6 +75,8 @@ export async function findRemainingCopies(
       for (const source of decoded([copySource(target, open, offsets)])) {
         const { records, hasDamage } = await countMatches(source, whole, offsets)
         const { filter } = selection
+        // The file is not fully searched if it is damaged, or if the filter met values that it
+        // could not parse and one of this file needs a decoder.
         const hasUnsearched =
           hasDamage ||
           unpacked?.isDamaged === true ||

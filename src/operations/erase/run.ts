@@ -256,6 +256,8 @@ export function erasePartition(
         const active = log.segments.at(-1)?.baseOffset
         offsets.beforeRewrite()
         log.erase(erasure)
+        // The erasure has changed which segment is the active one, so the cleaner's checkpoint may
+        // have to be lowered.
         if (log.segments.at(-1)?.baseOffset !== active) offsets.lowerCleanerOffset()
         const state = { logStartOffset, logEndOffset, segments: log.segments.length }
         return { logStartOffset, loaded, findings: [], state }
@@ -265,6 +267,8 @@ export function erasePartition(
   const result = runRepair(target, options, {
     command: 'erase',
     plan: ({ fs, permit }) => {
+      // The run in memory needs only the sizes of the rewritten segments. If it erases nothing, its
+      // changes are discarded (`concerns`), and so is what it found while opening the log.
       const sizesOnly = new CleanerOutputCounter(fs)
       sizesOnly.begin()
       const outcome = erase({ fs: sizesOnly, permit }, erased)

@@ -149,6 +149,8 @@ function rangesIn({ partitionDir }: PartitionSource, offsets: OffsetSet): Source
  * compacted topic, that older value becomes current again.
  */
 export async function revivedKeys(source: PartitionSource, erased: OffsetSet): Promise<Buffer[]> {
+  // The first pass collects the keys of the erased records. The second finds for each key whether
+  // its newest record is erased, and whether the newest record that stays has a value.
   const keys = new Map<string, { hasValue: boolean; isNewestErased: boolean }>()
   for await (const batch of batchesOf(source, [{}])) {
     if (!erased.reaches(batch.batch.baseOffset, batch.batch.lastOffset)) continue

@@ -43,6 +43,8 @@ export async function checkSelectingAll(
         selected.get(source)?.covers(offset, offset) !== true,
     })
   const leavesAny = (await findUnselected([])) !== undefined
+  // Some records stay. That still counts as selecting all if `--where` cannot be applied to any of
+  // them: `ALWAYS` is a condition that matches every value that is JSON.
   if (leavesAny && (conditions.length === 0 || (await findUnselected([ALWAYS])))) return undefined
   await refuseNestedFields(search, conditions)
   const subject = conditions.length === 0 ? 'the filters select' : '--where selects'
@@ -64,6 +66,8 @@ async function refuseNestedFields(
   const terms = conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter((term) => selectsAbsence(term) && !isAboutNull(term.comparison))
+  // Each such term is rewritten so that it spares lists and objects. `spared` then matches the
+  // records that the rewritten condition would leave.
   const withoutNested = new Map(
     terms.map((term) => [term.comparison, sparing(term, isNested(term.comparison))]),
   )

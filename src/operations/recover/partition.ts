@@ -95,6 +95,8 @@ export function recoverPartition(
   const uncheckedBelow = firstCheckedBase(options.fs, target.dir, recoveryPoint)
   try {
     const log = { ...target, fs: options.fs }
+    // `losses` knows the offsets that the log should have but lacks. Each `Absence` is such a
+    // range, with a verdict (`fate`) on whether it is lost.
     const losses = new WriterLosses(log, options.config)
     refuseGzippedEnd(log, losses.missing)
     const lost = losses.absences.filter(isLost)
@@ -102,6 +104,8 @@ export function recoverPartition(
       file: target.displayPath,
       message: `${absenceText(each)}; ${findOwnHint(target.displayPath, each) ?? 'recovery does not bring records back, but --from can'}`,
     }))
+    // A segment is lost from the middle of a log that has aborted transactions, so it may have held
+    // a transaction marker.
     if (lost.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
       findings.push({
         file: target.displayPath,
@@ -205,6 +209,7 @@ export function recoveryWork(
         logStartOffset,
         loaded: loadFindings,
         findings: [],
+        // The log's state is passed on only if loading found nothing to repair.
         ...(loadFindings.length === 0 && {
           state: { logStartOffset, logEndOffset, segments: segments.length },
         }),

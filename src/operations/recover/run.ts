@@ -34,6 +34,8 @@ export function recoverEach(
   observers: RepairObservers,
 ): Promise<OneOrList<RepairResult>> {
   const named = source.named.filter((found) => found.kind === 'partition')
+  // A partition is lost if its directory is gone from a named log directory, or was named itself
+  // and holds no log. One that can still be repaired is recovered like any other.
   const lostLogs = [
     ...lostDirectories(source),
     ...named.flatMap((path) => (path.hasLog ? [] : (findLostDirectory(path) ?? []))),

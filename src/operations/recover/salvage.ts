@@ -2,6 +2,10 @@
  * The work of `recover --salvage`, which copies every batch that can still be trusted from a
  * damaged partition into a new one, and reports what was left behind. Unlike a recovery, it keeps
  * the batches after the damage and does not change the source.
+ *
+ * Records are called unproven if they still parse in damaged bytes, although no checksum confirms
+ * them. They are counted, but not copied. An absence is a range of offsets that no segment holds,
+ * with a verdict (`fate`) on whether it is lost.
  */
 import { statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
@@ -184,6 +188,8 @@ function salvageInto(
   const stored = storedStartOf(partitionPath(fs, target.dir, target.displayPath, target.node)) ?? 0n
   const first = all.find((base) => source.exists(join(target.dir, logFileName(base))))
   const start = highest(stored, first)
+  // Segments that lie wholly below the stored log start offset are left out. The last segment
+  // always stays.
   const bases = all.filter((_, i) => (all[i + 1] ?? stored + 1n) > stored)
   const config = parseLogConfig(options.config)
   const log =
@@ -269,7 +275,7 @@ class Salvage {
   readonly #log: Log | undefined
   readonly #lost: LostBytes[] = []
   #unprovenCount = 0
-  /** The length of `#lost` and the count of unproven records at the last valid batch. */
+  /** The length of `#lostBytes` and the count of unproven records at the last valid batch. */
   #lostBefore = { ranges: 0, unproven: 0 }
   /**
    * The offsets of the records that parse in damaged bytes. The last range has no end until a valid
@@ -278,10 +284,12 @@ class Salvage {
   readonly #unprovenOffsets: SalvageGap[] = []
   /** The offsets of the lost segments before the first remaining one. */
   readonly #missingAtStart: SalvageGap[] = []
+  /** The ranges of offsets that were lost between two valid batches. */
   readonly #missing: SalvageGap[] = []
   /** The most recent range of offsets that was skipped without damage, as compaction leaves it. */
   #gap = { first: 0n, last: -1n }
   readonly #logStartOffset: bigint
+  /** Whether the first segment that still has a `.log` file has been reached. */
   #hasBegun = false
   /** The lowest offset that the next batch may have. */
   #nextOffset = 0n
@@ -290,6 +298,7 @@ class Salvage {
   readonly #check: HeaderCheck
   readonly #corrected: CorrectedField[] = []
   readonly #absences: Absences
+  /** Follows the open transactions, and decides the outcome of those whose marker is lost. */
   readonly #outcomes: TransactionOutcomes
   readonly #markers: AddedMarker[] = []
   /** Whether anything was lost since the last batch that was kept. */
@@ -328,6 +337,7 @@ class Salvage {
           this.#copyBatch(walk.whole(event.batch), place)
           continue
         }
+        // The bytes may be an intact batch whose size field alone is wrong.
         const correction = withRightSize(file, { position, end: event.end, logEnd: walk.end })
         if (correction === undefined) {
           this.#addUnproven(countUnproven(file, event))
@@ -431,10 +441,15 @@ class Salvage {
       isAdjacent: position === 0 || !this.#hasRecentLoss,
     }
     const problem = this.#check.offsetProblem(claimOf(found), place, before)
+    // `found` is the batch as it was read. `batch` has the right base offset, and is undefined if
+    // that cannot be determined. `undeletedPart` is what gets appended, and is also undefined for a
+    // batch below the log start offset.
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
     const kept = batch && this.#undeleted(batch)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
     if (batch !== undefined) this.#replaceMarkers(this.#outcomes.lostBefore(batch))
+    // The batch is appended here. A refusal is the reason why it is left out: its offsets are
+    // wrong, or the engine rejects it.
     const refusal = batch === undefined ? `its ${problem?.text}` : kept && this.#append(kept, place)
     if (refusal !== undefined) {
       if (!found.isControl) this.#addUnproven(found.count ?? 0)
@@ -446,6 +461,8 @@ class Salvage {
       }
       return
     }
+    // Skipped offsets are missing if they follow a loss. Otherwise they are an ordinary gap, as
+    // compaction leaves it.
     if (baseOffset > this.#nextOffset) {
       const gap = { first: this.#nextOffset, last: baseOffset - 1n }
       if (this.#hasRecentLoss) this.#missing.push(gap)

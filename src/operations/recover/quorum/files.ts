@@ -82,6 +82,10 @@ export function draftRevival(
   return logStartOffset
 }
 
+/**
+ * Replaces the segments, indexes and snapshots of the node's log with those of the best copy.
+ * `place` only links a file into the draft, and copies no bytes.
+ */
 function takeBestCopy(fs: OverlayFileSystem, { target, best: { path: from } }: RevivalPlan): void {
   for (const name of fs.list(target.dir))
     if (parseFileName(name) !== undefined) fs.remove(join(target.dir, name))
@@ -128,6 +132,9 @@ export function writeRevival(
     for (const { path } of written) fs.remove(path + TMP_SUFFIX)
     throw error
   }
+  // Old files are removed in reverse order, before any new one appears. A file goes if the draft
+  // deletes it (`sizeAfter` is undefined), or if another node's copy replaces it and none of its
+  // bytes stay. `quorum-state` is left for the last rename to replace.
   for (const { path, sizeAfter, keptBytes } of ordered.toReversed()) {
     const isReplaced =
       best.path !== target && keptBytes === 0 && basename(path) !== QUORUM_STATE_NAME

@@ -55,6 +55,8 @@ export function partitionImpact(plan: RevivalPlan): PartitionImpact {
     const state = topic?.partitions.get(partition)
     if (state === undefined) {
       strays.push(displayPath)
+      // The metadata lacks this partition. The partition is newer if its topic exists with fewer
+      // partitions, or if the metadata never had the topic's id.
       if (topic !== undefined || (topicId !== undefined && !everKnown.has(topicId)))
         newerThanMetadata.push(displayPath)
       continue

@@ -155,6 +155,8 @@ function beforeRevival(copy: MetadataCopy): MetadataCopy {
   if (endOffset <= 0n) return copy
   const lastEpoch =
     copy.findBatch(endOffset - 1n)?.epoch ?? copy.snapshots.at(-1)?.epoch ?? copy.lastEpoch
+  // A revival puts its voters record into a segment of its own, and raises the epoch by at least
+  // `EPOCH_MARGIN`.
   const isRevived =
     copy.path.logNames.includes(logFileName(endOffset)) &&
     copy.lastEpoch - lastEpoch >= EPOCH_MARGIN

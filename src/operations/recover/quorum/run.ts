@@ -120,6 +120,7 @@ function lossesOf(
   { choice, best, outdated }: RevivalPlan,
   { newerThanMetadata }: PartitionImpact,
 ): string[] {
+  // A copy with a conflicting history counts as a loss, unless it is known to have no topics.
   const rivals = [...choice.conflicts.keys()].filter(
     ({ contents }) => contents.log?.state.topics.size !== 0,
   )

@@ -52,6 +52,8 @@ export class Coverage {
    * removed on purpose.
    */
   isIntact(log: LogCopy, { from, to }: OffsetSpan): boolean {
+    // A copy that is no replica of the cluster may be a mirror, which has only placeholders for the
+    // offsets that it missed.
     if (log.isr === 'unknown' && log.hasMissed(from, to)) return false
     const covered = this.of(log)
     return (

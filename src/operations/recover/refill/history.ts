@@ -33,6 +33,7 @@ function differ<T>(a: T | undefined, b: T | undefined): boolean {
  * epochs.
  */
 export function historyProblem(log: LogCopy, other: LogCopy, hole: Hole): string | undefined {
+  // A lost directory is rebuilt after the model log, so that log's history is right by definition.
   if (other === hole.model) return undefined
   const { before, after } = hole
   const [otherStart = 0n] = other.bases
@@ -78,6 +79,8 @@ function compare(
       if (isAligned && haveSameRecords(batch, other)) return { isSame: true, offset }
       // The same records at other offsets mean a damaged header, and not a different history.
       if (haveSameRecords(batch, other)) continue
+      // Different records are no divergence if both batches have the same offsets and epoch, and
+      // compaction or `erase` has rewritten one. The next pair then decides.
       const isRewritten = batch.epoch === other.epoch && (batch.isRewritten || other.isRewritten)
       if (!isAligned || !isRewritten) return { isSame: false, offset }
     }
@@ -98,6 +101,8 @@ export function epochProblem(log: LogCopy, hole: Hole, batch: PlacedBatch): stri
   )
   if (epoch === NO_PARTITION_LEADER_EPOCH || (epoch === before && epoch === after)) return undefined
   const listed = log.listedEpoch(baseOffset)
+  // Without a checkpoint entry, the epoch must lie between those of the neighbours. If no batch
+  // follows the hole, it must equal the epoch before it.
   const isBetween = epoch >= (before ?? epoch) && epoch <= (after ?? before ?? epoch)
   if (listed === undefined ? isBetween : epoch === listed) return undefined
   return `has diverged, with leader epoch ${epoch} at offset ${baseOffset}, not ${listed ?? before ?? after}`

@@ -3,6 +3,13 @@
  * of the damaged log. A hole is a place where batches are damaged or missing
  * (operations/recover/refill/holes.ts). The choice must not bring back records that were deleted on
  * purpose, or take batches from a diverged replica.
+ *
+ * A hole has the offsets `from` to `to` and the damaged bytes `position` to `end`, both without
+ * their ends. Its `isLoss` says that more than those bytes may be missing, `removal` names what may
+ * have removed records there on purpose, and `model` is the log to copy if the whole directory is
+ * lost. `Remains` compares a batch with the damaged bytes. Of a log, `expectedLog` is what its side
+ * files say that it held, `cleanedTo` is the cleaner's checkpoint, and `isr` is `in`, `out`, or
+ * `unknown` as for a mirror or a backup.
  */
 import { closeAfter } from '../../../base/close-after.ts'
 import { positionAmong } from '../../../base/collections/binary-search.ts'
@@ -59,6 +66,10 @@ export class HoleFiller {
   readonly #others: readonly LogCopy[]
   readonly #holes: readonly Hole[]
   readonly #coverage: Coverage
+  /**
+   * The cached results of `keepsLatestValues`, by the new cleaner checkpoint and the directory of
+   * the other log.
+   */
   readonly #keepsValues = new Map<string, boolean>()
 
   /** @param holes all holes that are to be filled, in offset order */
@@ -105,6 +116,7 @@ export class HoleFiller {
     others: readonly LogCopy[],
     remains: Remains,
   ): Generator<Fill | undefined, void> {
+    // Each log is tried alone, and then all of them merged.
     const choices = [...others.map((other) => [other]), ...(others.length > 1 ? [others] : [])]
     const attempts: Attempt[] = []
     // The second round takes only the batches that the damaged bytes confirm, because a less
@@ -120,6 +132,9 @@ export class HoleFiller {
     const isCompacted =
       targetCompaction(log, options) !== undefined ||
       [log, ...others].some(({ expectedLog }) => hole.from < (expectedLog.cleanedTo ?? 0n))
+    // The original batches are not to be had. A compacted log may take batches that are compacted
+    // differently. Otherwise an earlier attempt may turn out to lack only offsets that were removed
+    // on purpose.
     if (isCompacted && hole.model === undefined)
       for (const other of others) yield this.#fillFromOtherCompaction(hole, other)
     else for (const attempt of attempts) yield this.#withoutRemoved(hole, attempt)
@@ -142,6 +157,8 @@ export class HoleFiller {
       (other.isr === 'out' &&
         logs.length < this.#others.length &&
         this.#others.some(({ isr }) => isr === 'in'))
+    // A witness is a log whose gaps count as deliberate: a replica of the cluster, or any log if a
+    // whole directory is rebuilt.
     const witnesses = logs.filter(
       (other) => (other.isr !== 'unknown' || hole.model !== undefined) && !hasSkippedBatches(other),
     )
@@ -166,6 +183,8 @@ export class HoleFiller {
   #fillFromOtherCompaction(hole: Hole, other: LogCopy): Fill | undefined {
     const { log, expectedLog } = this.#examined
     const [own = 0n, theirs = 0n] = [expectedLog.cleanedTo, other.expectedLog.cleanedTo]
+    // A copy that is no replica of the cluster is used only if both logs have a cleaner checkpoint.
+    // Where `erase` has removed records, the other log must have been erased too.
     const isComparable = other.isr !== 'unknown' || (own > 0n && theirs > 0n)
     if (!isComparable || (hole.removal === 'erase' && erasedBases(other).length === 0))
       return undefined
@@ -185,6 +204,7 @@ export class HoleFiller {
     const { to: theirEnd } = this.#coverage.of(other)
     const endOffset = lowest(ownEnd, theirEnd)
     const key = `${cleanedTo} ${other.dir}`
+    // The logs can be compared only if both reach as far as either has been compacted.
     const keepsValues =
       this.#keepsValues.get(key) ??
       (endOffset >= highest(own, theirs) &&
@@ -219,6 +239,8 @@ export class HoleFiller {
    */
   #withLastBatches(hole: Hole, others: readonly LogCopy[], remains: Remains): Hole {
     const { from, end, isTail, segment } = hole
+    // A producer snapshot at the hole's first offset shows that the log once ended there. Damaged
+    // bytes that are neither that nor a torn write held at least one batch.
     const wasClosed =
       from > segment && positionAmong(this.#examined.expectedLog.snapshots, from) >= 0
     const heldBatch = end > hole.position && !isTail && !wasClosed
@@ -244,6 +266,8 @@ export class HoleFiller {
     onlyRecognized: boolean,
   ): Fill | undefined {
     const layout = new HoleLayout(this.#examined, hole, remains)
+    // `mayBeNew` means that the fill may have batches of which the damaged bytes show nothing.
+    // In-sync replicas then overrule the others, unless records may have been removed here.
     const mayBeNew = hole.isLoss && !onlyRecognized
     for (const batch of this.#batches(hole, logs, mayBeNew && hole.removal === undefined)) {
       if (onlyRecognized && !layout.isInDamage) break
@@ -257,6 +281,8 @@ export class HoleFiller {
       lacking,
       staleSource: mayBeNew && overflows ? staleSourceOf(runs) : undefined,
     }
+    // The fill cannot bring back removed records if none were removed here, or if it stays within
+    // the damaged bytes. Otherwise every source must have removed the same records.
     if (hole.removal === undefined || !overflows || onlyRecognized) return fill
     const unlike = logs.find((other) => !this.#hasRemovedAlike(other, hole, layout))
     if (unlike !== undefined) {
@@ -266,6 +292,8 @@ export class HoleFiller {
         `may have records from offset ${hole.from} on that ${by} has removed here`,
       )
     }
+    // Offsets that all sources lack although they are intact there were removed on purpose, and are
+    // not missing.
     const isWhole =
       fill.lacking.length > 0 && logs.every((other) => this.#coverage.isIntact(other, hole))
     return isWhole ? { ...fill, lacking: [] } : fill
@@ -285,6 +313,9 @@ export class HoleFiller {
     const { removal } = hole
     const hasRemoved = (): boolean => layout.lacksRecords && this.#coverage.isIntact(other, hole)
     if (removal === 'erase') return erasedBases(other).length > 0 || hasRemoved()
+    // If the cleaner checkpoints of both logs are known, they decide. Otherwise it is enough that
+    // compaction is only a possibility, that an index entry confirms the batches, or that the
+    // source has gaps here too.
     if (own.cleanedTo !== undefined && theirs.logDirState !== undefined)
       return own.cleanedTo === theirs.cleanedTo
     return removal === 'possible-compaction' || layout.isIndexed || hasRemoved()
@@ -346,10 +377,14 @@ export class HoleFiller {
 
   *#batchesOf(other: LogCopy, hole: Hole, followsIsr: boolean): Generator<PlacedBatch, void> {
     const { log } = this.#examined
+    // A batch may begin before the hole only if the hole is the lost first segment, whose start may
+    // lie inside a batch.
     const isStart = hole.before === undefined && positionAmong(log.bases, hole.segment) < 0
     for (const batch of other.batches(hole.from, hole.to)) {
       if (batch.endOffset > hole.to || (batch.baseOffset < hole.from && !isStart)) continue
       const problem = epochProblem(log, hole, batch)
+      // An epoch that the source's own files contradict is damage in the source and no divergence,
+      // so only this batch is skipped.
       if (problem !== undefined && !other.hasPlausibleEpoch(batch)) continue
       if (!this.#admits(other, problem)) return
       if (!followsIsr || other.isr !== 'out' || !this.#isOverruled(batch)) yield batch
@@ -368,6 +403,7 @@ function tiersOf(others: readonly LogCopy[], { isLoss }: Hole): (readonly LogCop
     others.filter(({ isr }) => isr !== 'out'),
     others,
   ]
+  // A tier is left out if it adds no log to the one before it.
   return tiers.filter(({ length }, i) => length > (tiers[i - 1]?.length ?? 0))
 }
 
@@ -379,6 +415,10 @@ function bytesOf(runs: readonly BatchRun[]): number {
   return runs.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
+/**
+ * Whether `fill` lacks fewer offsets than `than`, or equally many while `than` has no batches at
+ * all.
+ */
 function isBetter(fill: Fill, than: Fill): boolean {
   const [a = 0n, b = 0n] = [fill, than].map(({ lacking }) =>
     lacking.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1n, 0n),

@@ -3,6 +3,12 @@
  * `recover --from`. A hole is a place where batches are damaged or missing
  * (operations/recover/refill/holes.ts). The `expectedLog` is what the side files of the damaged log
  * say that it held.
+ *
+ * A hole has the offsets `from` to `to` and the damaged bytes `position` to `end`, both without
+ * their ends. Its `where` is `inside` a segment, at a `segment-end` or at the `log-end`. `isLoss`
+ * says that more than the damaged bytes may be missing, `removal` names what may have removed
+ * records there on purpose, and `model` is the log whose segments are copied if the whole directory
+ * is lost. A `PlacedBatch` is an intact batch with its position in its own log.
  */
 import { highest } from '../../../base/collections/highest.ts'
 import { crc32c } from '../../../base/bytes/checksum.ts'
@@ -62,7 +68,12 @@ export class HoleLayout {
   readonly #config: LogConfig
   /** The byte positions that recovery will put into the indexes of the current segment. */
   #indexedPositions: number[]
+  /**
+   * Whether the added batches skip an offset, or one of them was rewritten by compaction or
+   * `erase`.
+   */
   #hasSkipped = false
+  /** The base offset of the segment that receives the next batch, at the byte `#position`. */
   #segment: bigint
   #position: number
   #nextOffset: bigint
@@ -109,6 +120,8 @@ export class HoleLayout {
   get lacking(): OffsetRange[] {
     const { to, isLoss } = this.#hole
     const { logStartOffset } = this.#examined.expectedLog
+    // If only damaged bytes are replaced and the batches fill them exactly, nothing is missing
+    // after the last batch.
     const isExact = !isLoss && !this.overflows && !this.isInDamage
     const rest = isExact ? [] : [{ firstOffset: this.#nextOffset, lastOffset: to - 1n }]
     return [...this.#lacking, ...rest]
@@ -128,9 +141,13 @@ export class HoleLayout {
       this.#lacking.push({ firstOffset: this.#nextOffset, lastOffset: baseOffset - 1n })
     }
     const isSame = this.isInDamage ? this.#replaceDamage(batch) : this.#extend(batch)
+    // A rewritten batch may lack records that the original one had, unless it is proven to be the
+    // original.
     if (batch.isRewritten && !isSame) {
       this.#lacking.push({ firstOffset: baseOffset, lastOffset: endOffset - 1n })
     }
+    // The batch extends the last run if it directly follows it in the same source file and goes
+    // into the same segment.
     const run = this.runs.at(-1)
     const isSameFile = run?.first.replica === batch.replica && run.first.segment === batch.segment
     if (
@@ -154,11 +171,15 @@ export class HoleLayout {
    */
   #replaceDamage(batch: PlacedBatch): boolean {
     const { end, where, segment, removal } = this.#hole
+    // The verdict is `same` if the damaged bytes are this batch, `other` if they are a different
+    // one, and undefined if they do not tell.
     const verdict = this.#remains?.compare(batch, this.#position)
     const excess = this.#position + batch.size - end
     if (verdict === 'other') this.problem ??= `has another batch at offset ${batch.baseOffset}`
     if (excess > 0 && verdict === undefined) {
       const indexed = this.#examined.expectedLog.segment(segment).entries.at(-1)?.position ?? 0
+      // A batch may reach beyond the damaged bytes only if the segment may have been cut short:
+      // earlier batches are missing, or its index points at or beyond the end of the bytes.
       const mayBeCut = where !== 'inside' && (this.#hasShifted || indexed >= end)
       if (!mayBeCut) this.#reportExcess(batch)
     }
@@ -214,7 +235,10 @@ export class HoleLayout {
     let known: bigint | undefined
     while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
     const { endOffset: indexedEnd, newest } = expectedLog.segment(this.#segment)
+    // The indexes of the current segment show that it reached beyond this offset.
     if (baseOffset < indexedEnd && this.#hole.model === undefined) return undefined
+    // A lost segment's index, a producer snapshot or the model shows that a segment began here.
+    // Without such evidence, the rules below estimate where a broker would have rolled.
     if (known !== undefined && known >= this.#nextOffset) return known
     const grown = this.#position + size
     // The time index of a rolled segment ends with its largest timestamp, so a newer batch cannot
@@ -243,6 +267,9 @@ export class HoleLayout {
     const contradicts = (name: string): void => {
       this.problem ??= `has batches up to offset ${endOffset - 1n} that do not fit ${name}`
     }
+    // An entry with this batch's position and last offset confirms the batch. Any other entry
+    // within its bytes must point at its start and not below its offsets, unless missing batches
+    // have shifted the positions.
     if (entry?.position === position && entry.offset === endOffset - 1n) {
       this.isIndexed = true
       this.#confirm()

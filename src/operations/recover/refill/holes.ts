@@ -19,8 +19,9 @@ import type { LogCopy } from './log-copy.ts'
 import type { Gap, LogSurvey } from './survey.ts'
 
 /**
- * A gap between intact batches, with what is known about its cause. At the log end, `to` is the
- * offset that the log is proven to have reached.
+ * A gap between intact batches, with what is known about its cause. It has the offsets `from` to
+ * `to` and the damaged bytes `position` to `end` of `segment`, both without their ends. At the log
+ * end, `to` is the offset that the log is proven to have reached.
  */
 export interface Hole extends Readonly<Gap> {
   /** The operation that may have removed offsets here on purpose, or undefined if none can have. */
@@ -75,7 +76,11 @@ export function holesOf(examined: ExaminedLog): Hole[] {
     const { segment, position, end, from, where } = gap
     const absence = absenceAt(gap)
     const to = where === 'log-end' ? (absence?.to ?? from) : gap.to
+    // A gap is no hole if it has no damaged bytes, and no absent offsets at or above the log start
+    // offset.
     if (end <= position && to <= highest(from, expectedLog.logStartOffset)) return []
+    // The cleaner has not reached the end of the log beyond its checkpoint (`cleanedTo`), so
+    // compaction cannot explain a gap there.
     const isActive = where === 'log-end' && from >= (expectedLog.cleanedTo ?? 0n)
     const compaction = isActive ? undefined : missing.compactionAt({ from, to })
     const isErased = erased.some((base) => base >= segment && base < to)
@@ -96,6 +101,8 @@ export function holesOf(examined: ExaminedLog): Hole[] {
 function gapAtStart({ log, expectedLog, survey }: ExaminedLog, start: Absence | undefined): Gap[] {
   const { logStartOffset, lostBases } = expectedLog
   const isEmpty = log.bases.length === 0
+  // A log without segments began at its first leader epoch, or otherwise at the first segment of
+  // which only an index is left (`lostBases`).
   const [listed, indexed] = [log.epochs[0]?.startOffset, lostBases[0]]
   const first = isEmpty ? (listed ?? indexed) : start?.from
   if (first === undefined) return []

@@ -52,6 +52,7 @@ export function keepsLatestValues(splice: Splice, keysPerPass = KEYS_PER_PASS): 
       latestOf(committedRecords(batches, part, partCount), keysPerPass)
     const own = tableOf(splicedBatches(splice, start))
     const theirs = own && tableOf(other.batches(start, endOffset))
+    // This part has too many keys, so it is split in two by one more bit of the hash.
     if (own === undefined || theirs === undefined)
       return agreeIn(part, 2 * partCount) && agreeIn(part + partCount, 2 * partCount)
     for (const [key, { offset, isTombstone, hadValue }] of own) {

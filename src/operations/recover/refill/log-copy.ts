@@ -159,6 +159,7 @@ export class LogCopy implements RepairTarget {
     return false
   }
 
+  /** Yields the same batches as `batches`, and the placeholders too. */
   *#stored(from: bigint, to: bigint): Generator<PlacedBatch, void> {
     if (from >= to) return
     for (const found of this.walk(from)) {

@@ -34,6 +34,8 @@ export function segmentsWithMarkers(
 ): { readonly segments: RefilledSegment[]; readonly findings: RepairFinding[] } {
   const refilled = RefilledSegment.allOf(log, fills)
   if (lacking.length === 0 || !hasTransactions) return { segments: refilled, findings: [] }
+  // The refilled segments are laid over the log in memory, so that the transactions are judged in
+  // the log as it will be.
   const fs = new OverlayFileSystem(log.fs)
   for (const segment of refilled) fs.place(log.logPath(segment.baseOffset), segment)
   const isLacking = ({ from, to }: OffsetSpan): boolean => {

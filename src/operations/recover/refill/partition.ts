@@ -111,12 +111,16 @@ function carryOut(
     verifiedLogs.recordVerified(log.logPath(baseOffset), size, size)
   const recoveryPoint = recoveryPointOf(log, segments, options)
   const recovery = recoveryWork(target, { ...options, recoveryPoint }, verifiedLogs)
+  // The offsets that no source has are given up: the evidence of them is removed, so that they are
+  // not reported as lost again.
   const giveUpLacking = (fs: FileSystem): void => {
     if (plan.lacking.length > 0) new WriterLosses({ ...target, fs }, options.config).giveUp(fs)
   }
   const result = runRepair(target, options, {
     ...recovery,
     ...before,
+    // With `own`, `runRepair` leaves the consent for lost offsets to this repair, which has asked
+    // for it above.
     losses: 'own',
     plan: (trial) => {
       const overlay = trial.fs
