@@ -1,11 +1,21 @@
+/**
+ * Defines the record that a read delivers if it has decoders. A "part" is the key or the value. A
+ * part is decoded either by a decoder in TypeScript, whose result goes to `replace`, or in
+ * WebAssembly (src/formats/decode/loop/decode-loop.ts), whose result goes to `setWasmParts`.
+ *
+ * A decoded part has three forms. `key` and `value` are its text, which filters search. `keyJson`
+ * and `valueJson` are its JSON, which is printed. `decoded` has the decoder's result, from which an
+ * export fills typed columns.
+ */
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../../read/selection/record-view.ts'
 import { type ColumnType, TypedValue } from './types/column-type.ts'
 import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-text.ts'
 
 /**
- * A key or value that was decoded in WebAssembly (formats/decode/loop/decode-loop.ts), or undefined if
- * it was not decoded.
+ * A key or value that was decoded in WebAssembly, or undefined if it is null or has no decoder. It
+ * is a `JsonValue` if it has no column type. Otherwise it is a `TypedValue`: a plain one for a
+ * string, and the subclass `TypedJson`, which has a range of JSON, for anything else.
  */
 type LoopPart = JsonValue | TypedValue | undefined
 
@@ -21,11 +31,27 @@ const NULL_MEMBERS = { key: ',"hasKey":true', value: ',"isTombstone":false' }
  */
 export class DecodedRecord implements ViewedRecord {
   readonly view: RecordView
+  /**
+   * The JSON of the key, unless `decoded.key` has a range of JSON, which the getter {@link keyJson}
+   * prefers. `#valueJson` is the same for the value. The states are:
+   *
+   * - undefined: the part is null, has no decoder or could not be decoded, so the view has the
+   *   stored bytes.
+   * - `'text'`: the part is a string, and its JSON is the view's text, quoted and escaped.
+   * - a Buffer: the part's JSON.
+   */
   #keyJson: LogRecord['keyJson']
   #valueJson: LogRecord['valueJson']
   /**
-   * Further members of the record's JSON, each after a comma, such as `valueType` and
-   * `valueSchemaId`.
+   * All further members of the record's JSON, each after a comma, or undefined if there are none.
+   * They are not only types. The key's members come first, and each part can have these, in this
+   * order:
+   *
+   * 1. `keyType` or `valueType`, which names a union branch or a Protobuf message.
+   * 2. `keySchemaId` or `valueSchemaId`, or else `keyDecoder` or `valueDecoder`.
+   * 3. The member of {@link NULL_MEMBERS}, if the part decodes to `null`.
+   *
+   * src/formats/decode/key-identity.ts depends on this order.
    */
   typesJson: string | undefined
   /**
@@ -33,6 +59,10 @@ export class DecodedRecord implements ViewedRecord {
    * record is selected. The reader throws this error when it reaches the record.
    */
   failure: Error | undefined
+  /**
+   * The results of the decoders: a `JsonValue` (unparsed JSON), a `TypedValue` (a value with its
+   * column type), or any plain value. An entry is undefined if its part was not decoded.
+   */
   readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
 
   /** Copies the view, because its owner reuses it for the next record. */
@@ -44,6 +74,7 @@ export class DecodedRecord implements ViewedRecord {
     view.value.set(value.source, value.start, value.length)
     view.headers = headers
     view.sequence = sequence
+    // The output formats get only the view, and reach the JSON and `decoded` through this link.
     view.record = this
   }
 
@@ -68,20 +99,28 @@ export class DecodedRecord implements ViewedRecord {
 
   /**
    * Sets the key and value of a row that was decoded in WebAssembly. The view must have their text
-   * already.
+   * already. It overwrites the parts of any earlier row, so one record can serve many rows.
    */
   setParts(key: LoopPart, value: LoopPart, typesJson: string): void {
     this.decoded.key = key
     this.decoded.value = value
+    // `'text'` takes effect only for a string. Any other decoded part has a range of JSON, which
+    // the getters prefer, so no Buffer is created for it until one of them is called.
     this.#keyJson = key && 'text'
     this.#valueJson = value && 'text'
     this.typesJson = typesJson || undefined
   }
 
+  /**
+   * The key as JSON: a Buffer, `'text'` if it is the string in {@link key}, or undefined if the key
+   * was not decoded. If the decoder's result is a range of JSON, or has one, that range is
+   * returned. `#keyJson` serves all other results.
+   */
   get keyJson(): LogRecord['keyJson'] {
     return findJsonRange(this.decoded.key)?.bytes ?? this.#keyJson
   }
 
+  /** The value as JSON, with the same states and sources as {@link keyJson}. */
   get valueJson(): LogRecord['valueJson'] {
     return findJsonRange(this.decoded.value)?.bytes ?? this.#valueJson
   }
@@ -91,6 +130,10 @@ export class DecodedRecord implements ViewedRecord {
     return this.decoded.value instanceof TypedValue ? this.decoded.value.type : undefined
   }
 
+  /**
+   * For a decoded windowed key of Kafka Streams, the text of the key without its window, which
+   * `--key` can match. It is undefined for any other key.
+   */
   get innerKey(): Buffer | undefined {
     return this.decoded.key instanceof TypedValue ? this.decoded.key.innerKey : undefined
   }

@@ -69,6 +69,7 @@ export function decodedSource(
         headers: headers !== undefined,
       })
       const pass = await source.open({ ...selection, filter: first })
+      // `corrects` is set by the readers that skip damage, and those skip undecodable records too.
       const { maxDecompressedBytes, corrects: skipsFailures } = selection
       const options = { maxDecompressedBytes, filter, skipsFailures, needsKeys }
       const decoder = new RecordDecoder(source, decoders, options)
@@ -77,6 +78,10 @@ export function decodedSource(
   })
 }
 
+/**
+ * A pass that decodes the batches of a pass over stored records. A "report" is a note or an
+ * omission about a record that could not be decoded, and is delivered before that record's batch.
+ */
 class DecodedPass implements PartitionPass {
   readonly #pass: PartitionPass
   readonly #decoder: RecordDecoder
@@ -130,8 +135,10 @@ class DecodedPass implements PartitionPass {
     return this.#window
   }
 
+  /** Returns a batch event with its records decoded, and any other event unchanged. */
   #decoded(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
     if (event?.kind !== 'batch' || event.batch.isControl) return event
+    // The filter rejects the whole batch by its header, so nothing needs decoding.
     if (this.#filter?.acceptsHeader(event.batch) === false)
       return { ...event, count: 0, records: () => [] }
     try {
@@ -139,6 +146,7 @@ class DecodedPass implements PartitionPass {
       const inWindow = windowOf(stored)
       if (inWindow === undefined) return this.#decodeEachRecord(event, stored)
       const window = this.#windowOver(inWindow)
+      // The window is its own iterator, so each call rewinds it to its first row.
       const records = (): DecodedWindow => Object.assign(window, { row: 0 })
       return this.#whenDecoded(window.fill(), { ...event, count: undefined, records })
     } catch (error) {
@@ -188,6 +196,7 @@ class DecodedPass implements PartitionPass {
     return this.#afterReports(event)
   }
 
+  /** Returns a pending report and postpones `event`, or returns `event` if there is no report. */
   #afterReports(event: ReadEvent): ReadEvent {
     const error = this.#decoder.takeSkipped()
     const text = error === undefined ? this.#decoder.takeNote() : undefined

@@ -35,9 +35,17 @@ const WINDOW_BYTES = 256 * 1024
  * before any later batch that needs them.
  */
 export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
+  /**
+   * Each row's value is followed by a mark, which says in which form its key and value are printed
+   * (src/formats/decode/loop/decoded-rows.ts).
+   */
   override readonly hasMarks = true
   readonly stored: RecordWindow
   readonly #decoder: RecordDecoder
+  /**
+   * The chooser of each key's plan, and `#values` that of each value's. Each is undefined if its
+   * part has no decoder or the loop cannot be used.
+   */
   readonly #keys: PlanChoice | undefined
   readonly #values: PlanChoice | undefined
   /**
@@ -103,9 +111,12 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
       const isNewBatch = count > 0 && stored.table.batchIndex(row) !== table.batchIndex(count - 1)
       if (isNewBatch) batchStart = count
       this.#storedRows[count] = row
+      // The loop decodes the row, unless it declines it or the row begins a batch in a full window.
       if (rows && !(isNewBatch && rows.length >= WINDOW_BYTES) && rows.add(stored.table, row))
         continue
       rows?.flush()
+      // The row is not in the first batch, so the window ends before the row's batch. That batch's
+      // rows are dropped, and the next `fill` begins with them.
       if (batchStart > 0) {
         stored.row = this.#storedRows[batchStart] ?? row
         table.rowCount = batchStart
@@ -115,10 +126,15 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
       if (pending !== undefined) return pending
     }
     rows?.flush()
+    // The stored window's size is counted once, with its last rows.
     this.sizeInBytes = this.hasRest ? 0 : stored.sizeInBytes
     return undefined
   }
 
+  /**
+   * Adds an empty row to the table, and decodes its record in TypeScript. The result teaches the
+   * plan choosers which plan the loop can use for similar records.
+   */
   #addDecodedRecord(row: number): PendingWork {
     const { stored, table } = this
     const record = (this.#decodedRecords[table.rowCount] = new DecodedRecord(stored.viewOf(row)))
@@ -134,6 +150,10 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return row < this.#decodedRecords.length ? this.#decodedRecords[row] : undefined
   }
 
+  /**
+   * The number of next rows whose text is in the table. They end before a row that was decoded in
+   * TypeScript.
+   */
   override get rowsInTable(): number {
     for (let { row } = this; row < this.#decodedRecords.length; row++)
       if (this.#decodedRecords[row] !== undefined) return row - this.row
@@ -176,6 +196,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
       yield this.#decodedRecordAt(row) ?? this.#withParts(new DecodedRecord(super.viewOf(row)), row)
   }
 
+  /** Gives a record the decoded key and value of a row that the loop has decoded. */
   #withParts(record: DecodedRecord, row: number): DecodedRecord {
     const key = this.#rows?.plans.key[row]
     const value = this.#rows?.plans.value[row]
@@ -195,7 +216,9 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
   ): JsonValue | TypedValue {
     const { source, start, end } = part === 'key' ? view.key : view.value
     const json = new JsonValue(source, start, end, this.table)
+    // Plain JSON has no column type.
     if (type === undefined) return json
+    // The part is a string, so the range has its bare text and not JSON.
     if (this.#rows?.formOf(row, part) === TEXT_FORM)
       return new TypedValue(() => json.bytes.toString(), type)
     // The JSON does not distinguish bytes from text, so the value is read again by the decoder if

@@ -50,6 +50,7 @@ export function decoderHint(
 ): string | undefined {
   const key = keyPattern !== undefined || keys?.some(isTextKey) ? record.key : null
   const value = valuePattern !== undefined || conditions.length > 0 ? record.value : null
+  // A key or value is "raw" if the filter looks at it and no decoder changes its stored bytes.
   const isKeyRaw = key !== null && keepsText(keyDecoder)
   const isValueRaw = value !== null && keepsText(valueDecoder)
 
@@ -62,6 +63,7 @@ export function decoderHint(
 
   for (const { key: name, value: bytes } of record.headers) {
     if (bytes === null || isText(bytes) || Object.hasOwn(headerDecoders, name.toString())) continue
+    // A binary header matters only if the filter compares a header of this name with text.
     if (!headers.some((it) => it.value && isText(it.value) && isWanted(name, it.name))) continue
     return `has a header that is not text; try --header-decoder ${shellQuoted(`${name.toString()}=${guessDecoder(bytes)}`)}`
   }
@@ -81,7 +83,9 @@ export function findEncodedKey(record: LogRecord, { keys }: FilterOptions): Enco
   // A regular expression can search Connect's JSON as it is, and a key that the user gives in that
   // form can match too.
   if (isConnectJson(key) && (keys?.some(isConnectJson) ?? true)) return undefined
+  // The user has given a binary key, so the filter compares stored bytes on purpose.
   if (!isTextKey(key) && keys?.every(isTextKey) === false) return undefined
+  // A schema id in a header describes the stored key, so it is ignored once the key is decoded.
   const headers = record.keyJson === undefined ? record.headers : []
   const hint =
     mirrorMakerHint(record, keys !== undefined) ?? windowHint(key) ?? keyHint(key, headers)
@@ -114,6 +118,7 @@ function keyHint(key: Buffer, headers: readonly RecordHeader[]): string | undefi
     const { bytes, indexes } = unframe(key, headers, 'key')
     const isInHeader = bytes === key
     const decoder = guessFramed(bytes, isInHeader ? Buffer.concat([indexes, bytes]) : bytes)
+    // With its id in a header, such a key is plain JSON, which the filter can match as it is.
     if (isInHeader && decoder === 'json-schema') return undefined
     // The schema's decoder is suggested first because it fails for a number, whereas `long` would
     // accept any eight bytes.

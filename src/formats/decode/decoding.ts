@@ -222,16 +222,22 @@ async function decodingWith(options: DecodingOptions, cache: DecoderCache): Prom
     decodedSource(source, { [part]: decodersOf?.(source)[part] }, { needsKeys: true })
   const hasKeySchemas = readsSchemas(keyDecoder) || decoderModules({ keyDecoder }).length > 0
   return {
+    // This is what worker threads need to create the same decoders. There is none if a decoder is
+    // the user's module.
     message:
       decoderModules(options).length > 0 ? undefined : { options: plain, cache: cache.entries },
     keyDecoder,
     decoded: (sources) =>
       decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
+    // This and `newTableCheck` make `--latest-per-key` on a Debezium topic match the database
+    // table.
     withoutDeleted: findDebeziumTableWrapper(valueDecoder, cache.note),
     newTableCheck:
       String(valueDecoder).toLowerCase() === 'debezium'
         ? () => truncationCheck(withDecoded('value'))
         : undefined,
+    // The same key has other bytes under another schema, so `--latest-per-key` compares such keys
+    // after decoding.
     decodedKeys: hasKeySchemas
       ? { decoded: withDecoded('key'), identityOf: keyIdentityOf }
       : undefined,
@@ -240,8 +246,11 @@ async function decodingWith(options: DecodingOptions, cache: DecoderCache): Prom
       : undefined,
     declaredTypes:
       (stored) =>
+      // `seen` has the schemas of the first selected records. `needsOtherValues` asks for a type
+      // from the records at the ends of the log if there is no schema.
       async ({ seen, needsOtherValues }) => {
         const [name, factory] = [options[`${seen.part}Decoder`], decodersOf?.[seen.part]]
+        // Without a decoder, the only question is whether the keys need a column of bytes.
         if (!name || !factory) return seen.part === 'key' ? findBinaryKeys(stored) : undefined
         const createSilent = async (): ReturnType<PartDecoder['createSilent']> =>
           factoryOf(options, cache.silentCopy(), seen.part, name)

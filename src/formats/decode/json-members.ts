@@ -45,6 +45,8 @@ export class JsonMembers {
       const expected = this.#quotedNames[index]
       if (expected !== undefined && hasBytesAt(bytes, at, expected)) at += expected.length
       else {
+        // The prediction has failed, so the name is read and looked up, and becomes the new
+        // prediction.
         index = this.#indexes.get(stringAt(bytes, at, (at = afterString(bytes, at, end))))
         if (index === undefined) return false
         this.#following[last + 1] = index

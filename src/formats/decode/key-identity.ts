@@ -10,8 +10,11 @@ import { parseJsonLossless } from './lossless-numbers.ts'
  */
 export function keyIdentityOf({ key, record }: RecordView): Buffer {
   let text = key.source.subarray(key.start, key.end)
+  // A decoded object with several fields is printed again with its fields sorted by name.
   if (text[0] === OPEN_OBJECT && text.includes(',') && record?.keyJson instanceof Buffer)
     text = Buffer.from(jsonTextOf(withSortedFields(parseJsonLossless(text.toString()))))
+  // `typesJson` has the record's further JSON members. If there is a `keyType`, it comes first, and
+  // the schema id or decoder name that follows it is removed.
   const types = record?.typesJson
   if (types?.startsWith(',"keyType":') !== true) return text
   return Buffer.concat([text, Buffer.from(types.replace(/,"key(?:SchemaId|Decoder)":[^,]*$/, ''))])

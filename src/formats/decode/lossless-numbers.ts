@@ -33,6 +33,7 @@ export function losslessNumberOf(text: string): number | bigint | LosslessNumber
   const number = exactIntegerOf(text)
   if (typeof number === 'bigint') return number
   if (text.length <= DOUBLE_DIGITS && number !== 0 && Number.isFinite(number)) return number
+  // These are the significant digits, without the sign, leading zeros, the point and the exponent.
   const digits = text.replace(/^[-0.]+|\.|e.*/gi, '')
   const isOutOfRange = !Number.isFinite(number) || (number === 0 && digits !== '')
   return isOutOfRange || /[1-9]/.test(digits.slice(DOUBLE_DIGITS))

@@ -1,7 +1,8 @@
 /**
  * Resolves the name that `--key-decoder` or `--value-decoder` gives to a built-in decoder or to the
  * user's module. A decoder that has `findPlanRule` can hand further records to a faster decoder in
- * WebAssembly (formats/decode/loop/plan.ts).
+ * WebAssembly. That follows a plan, which is a compiled schema, and a rule says which records the
+ * plan applies to (src/formats/decode/loop/plan.ts).
  */
 import { isUtf8 } from 'node:buffer'
 import { resolve } from 'node:path'
@@ -124,6 +125,7 @@ function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['t
  */
 async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactory> {
   const framedOf = await (await import('./schema-decoders.ts')).schemaDecoders(undefined, options)
+  // A single schema file serves all records, including those that name no schema.
   if (options.schema !== undefined && findFile(options.schema)?.isDirectory() === false)
     return framedOf
   const findPlanRule: FindPlanRule = (decoded, ...stored) => {

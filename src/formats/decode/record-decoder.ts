@@ -202,6 +202,9 @@ export class RecordDecoder {
     return undefined
   }
 
+  /**
+   * Returns the member of the record's JSON that names the part's schema id, or else its decoder.
+   */
   #idJsonOf({ part, schemaId }: DecoderContext): string | undefined {
     return schemaIdJson(part, schemaId) ?? this.decoders.namesJson?.[part]
   }
@@ -253,6 +256,7 @@ export class RecordDecoder {
     if (first === undefined) return
     const failures = this.#failures.splice(0)
     const { filter, skipsFailures, needsKeys } = this.#options
+    // The key is decoded first, so its failure can only be the first one.
     if (needsKeys === true && first.part === 'key' && first.hasSchema) {
       throw new WrongRecordsError(
         `${first.what}, so --latest-per-key cannot compare it with the keys of other schemas: ${first.why}`,
@@ -260,6 +264,8 @@ export class RecordDecoder {
       )
     }
     const needed = filter && findNeeded(failures, record, filter)
+    // If the filter can judge the record without the failed parts, a note is enough. Otherwise the
+    // result may lack the record, which is an omission if failures are skipped, and else an error.
     if (needed === undefined) {
       this.#note ??= `${first.what}, and is left as it is, as others may be: ${first.why}`
     } else if (skipsFailures === true) {

@@ -103,6 +103,7 @@ async function withLenientAvro<T>(
 
 async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decode> {
   const decode = await withLenientAvro(schema, (it) => avroDecoder(it, dialect))
+  // The second argument says whether the bytes came with Confluent's framing.
   return ({ bytes, schema: id, isGlue }) => decode(bytes, id !== undefined && !isGlue)
 }
 
@@ -192,6 +193,7 @@ async function decoderOfFile(
       }
       return asBare
     }
+    // There is no prefix, or the id is in a header, so the bytes have only one reading.
     if (framed.schema === undefined || framed.bytes === bytes) return read(framed)
     // Bytes without an id may begin like one, so both readings are tried. A GUID is tried second,
     // because many values begin with its magic byte 1, and few records have a GUID there.

@@ -28,6 +28,10 @@ export interface ColumnLoopField {
   readonly fieldCount: number
   readonly leafCount: number
   readonly leaf: LeafColumn | undefined
+  /**
+   * Whether the field has been missing from an object, and whether it has been `null`. The loop
+   * sets these flags when it is flushed.
+   */
   readonly nulls: { wasAbsent: boolean; wasNull: boolean }
 }
 
@@ -153,6 +157,8 @@ export class ColumnLoop {
       const { at, levels } = this.#clear(index)
       const { type, fieldCount, leafCount, depth, listDepth } = field
       const nameBytes = nameOf(field).copy(this.#memory, name)
+      // These are the constant members of the field's struct in `packages/loops/json-columns.c`, in
+      // their order.
       const numbers = [
         ...[levels - SLACK_BYTES, levels + this.#roomBytes, kindOf(field), name, nameBytes],
         ...[fieldCount, leafCount, depth, listDepth + 1],

@@ -88,8 +88,9 @@ export class CsvCells {
 
   /**
    * Writes bytes as a cell, or nothing for a null, and returns the encoding that they have in the
-   * file. If `wanted` is `utf8` and the bytes are not, they are written as base64, or as hex if the
-   * base64 would look like a formula.
+   * file. That is `'escaped'` for a text that got an apostrophe before it. If `wanted` is `utf8`
+   * and the bytes are not, they are written as base64, or as hex if the base64 would look like a
+   * formula.
    */
   write(out: TextBuffer, range: ByteView, wanted: Encoding = 'utf8'): Encoding | 'escaped' {
     if (range.length < 0) return wanted
@@ -102,6 +103,8 @@ export class CsvCells {
     const bytes = range.source.subarray(range.start, range.end)
     const hasPlus = this.#escapes && (bytes[0] ?? 0) >> 2 === BASE64_PLUS
     const encoding = wanted !== 'utf8' ? wanted : hasPlus ? 'hex' : 'base64'
+    // An empty value is quoted, so that it differs from a null. A large one is encoded a little at
+    // a time when the buffer is written.
     if (bytes.length > 0 && bytes.length < LARGE_BYTES) out.ascii(bytes.toString(encoding))
     else {
       out.byte(QUOTE)

@@ -49,7 +49,11 @@ export class DecodedCsvColumns {
   readonly #cells: CsvCells
   readonly #root: Field
   readonly #isText: boolean
+  /** Whether the table has an extra column for the bytes that could not be decoded. */
   readonly #takesUndecoded: boolean
+  /**
+   * Whether a decoder's result fits the columns. It is checked only while their types are a guess.
+   */
   readonly #fits: (decoded: unknown) => boolean
 
   constructor(part: Part, types: DecodedTypes, cells: CsvCells) {
@@ -80,10 +84,14 @@ export class DecodedCsvColumns {
       return isNull || this.#takesUndecoded
     }
     const decoded = record?.decoded?.[part]
+    // Plain JSON is checked against the columns while its cells are written, and any other result
+    // beforehand.
     const isUntyped = decoded instanceof JsonValue
     if (!isUntyped && !this.#fits(decoded)) return false
     let json = findJsonRange(decoded)
     if (json === undefined) {
+      // The record has the JSON as a Buffer, or `'text'` if the part is a string whose bare text is
+      // in the view.
       const made = record?.[`${part}Json`]
       if (made === 'text' && this.#isText) {
         this.#cells.write(out, view[part])

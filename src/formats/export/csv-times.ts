@@ -108,7 +108,9 @@ export function findTimeWriter(type: ColumnType): TimesWriter | undefined {
   let schema: ColumnType | undefined
   let convert: Conversion | undefined
   return (out, bytes, start, end, from) => {
+    // The only time that is an object is Protobuf's Timestamp.
     if (bytes[start] === OPEN_OBJECT) return writeProtobufTime(out, bytes, start, end)
+    // The conversion is looked up again only when the record's schema changes.
     if (from !== schema) convert = (schema = from) && findConversion(schema, type)
     const stored =
       bytes[start] === QUOTE ? stringAt(bytes, start, end) : exactNumberAt(bytes, start, end)

@@ -63,6 +63,8 @@ export function csvWriter(delimiter: Delimiter, options: CsvExportOptions): Expo
       out.byte(cells.delimiter)
       common.writeRest(out, view)
       schemas.add(view)
+      // `schemas.last` says whether this record names a schema or a decoder, so that its text is
+      // not its stored bytes.
       out.ascii(schemas.last.key && keyEncoding === 'utf8' ? 'decoded' : keyEncoding)
       out.byte(cells.delimiter)
       out.ascii(schemas.last.value && valueEncoding === 'utf8' ? 'decoded' : valueEncoding)

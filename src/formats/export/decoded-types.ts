@@ -161,10 +161,13 @@ function widened(type: ColumnType, value: unknown): ColumnType {
     return { kind: 'record', fields }
   }
   if (typeof value !== 'string') return type
+  // The value is a decimal with its own scale.
   if (type.time === undefined) {
     const [whole = '', fraction = ''] = value.replace('-', '').split('.')
     return { kind: 'decimal', precision: whole.length + fraction.length, scale: fraction.length }
   }
+  // The value is a time that is stored as text. The column becomes a string if it cannot be parsed
+  // or is finer than the unit.
   const nanos = parseNanos(value, type.time.kind)
   const fits =
     nanos !== undefined &&

@@ -97,8 +97,8 @@ export interface WriterPieces extends Pick<PieceOutput, 'sizing' | 'needsNext'> 
    */
   cut(): Uint8Array
   /**
-   * Returns the metadata that the main thread needs to join a piece. A worker calls it after the
-   * piece's flush.
+   * Returns the "facts" of a piece, which are the metadata that the main thread needs to join it,
+   * such as Parquet's row groups. A worker calls it after the piece's flush.
    */
   takeFacts?(): unknown
   /** Whether a worker's piece can be used. If not, the main thread reads that piece itself. */
@@ -107,6 +107,7 @@ export interface WriterPieces extends Pick<PieceOutput, 'sizing' | 'needsNext'> 
   join?(piece: JoinedPiece): void
 }
 
+/** A piece that a worker has exported. `facts` is the result of its writer's `takeFacts`. */
 export interface JoinedPiece {
   readonly facts: unknown
   readonly sizeInBytes: number
@@ -129,6 +130,10 @@ export function textWriter(format: {
   readonly end?: string
 }): ExportWriter {
   const out = new TextBuffer()
+  /**
+   * Whether the buffer's text has been handed to the caller, so that it must be cleared before the
+   * next row.
+   */
   let isTaken = false
   return {
     begin: () => Buffer.from(format.begin),

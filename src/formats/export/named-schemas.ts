@@ -14,7 +14,8 @@ export class NamedSchemas {
   /** Whether the key and the value of the last record named one. */
   readonly last = { key: false, value: false }
   /**
-   * The `typesJson` of the last record. Most records repeat it, and it is then not searched again.
+   * The `typesJson` of the last record, which is the text of its JSON members for types, schema ids
+   * and decoders. Most records repeat it, and it is then not searched again.
    */
   #members: string | undefined
 

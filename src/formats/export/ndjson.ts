@@ -28,6 +28,10 @@ function jsonWriter(
   encodings: Encodings,
   layout: Readonly<Record<'begin' | 'between' | 'after' | 'end', string>>,
 ): ExportWriter {
+  /**
+   * The partition of the last record, and the text with which its objects begin. `inLoop` is the
+   * format with which WebAssembly prints many rows of that partition at once.
+   */
   let last:
     | {
         readonly from: PartitionColumns | undefined

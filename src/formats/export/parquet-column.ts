@@ -39,6 +39,7 @@ const NOT_VIEWED: { readonly source: Buffer; readonly view: DataView } = {
   source: NOTHING,
   view: NO_VIEW,
 }
+/** The last large source buffer that {@link copyShort} has copied from, with its DataView. */
 let viewed = NOT_VIEWED
 
 const CODECS = { none: 'UNCOMPRESSED', snappy: 'SNAPPY', zstd: 'ZSTD' } as const
@@ -212,6 +213,8 @@ export class LeafColumn {
    * undefined if all rows fit.
    */
   #findPageEnd(levels: DataView, plain: Buffer): { levels: number; plain: number } | undefined {
+    // A decimal takes 8 bytes in `plain` but `#valueBytes` in the page, so the page's room is
+    // converted to bytes of `plain`.
     const size = this.#type === 'FIXED_LEN_BYTE_ARRAY' ? 8 : this.#valueBytes
     const room = ((PAGE_BYTES - this.#length) * (size ?? 1)) / (this.#valueBytes ?? 1)
     if (this.#type === 'BOOLEAN' || plain.length < room) return undefined
@@ -247,6 +250,7 @@ export class LeafColumn {
     let to = this.#reserve((int64s.length / 8) * size)
     for (let at = 0; at < int64s.length; at += 8) {
       this.#statistics.addBigint(view.getBigInt64(at, true))
+      // The little-endian int64 is written big-endian, and its sign fills any further bytes.
       for (let i = size - 1; i >= 0; i--)
         this.#values[to++] = i < 8 ? view.getInt8(at + i) : view.getInt8(at + 7) >> 7
     }
@@ -266,6 +270,7 @@ export class LeafColumn {
       const fitting = Math.min(left, Math.ceil((PAGE_BYTES - this.#length) / size))
       const start = this.#reserve(fitting * size)
       this.#values.copyWithin(start, this.#lastAt, this.#lastAt + size)
+      // Each copy doubles the number of values that are filled in.
       for (let at = start + size; at < this.#length; at += at - start)
         this.#values.copyWithin(at, start, Math.min(at, start + this.#length - at))
       this.#lastAt = this.#length - size

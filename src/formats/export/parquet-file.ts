@@ -42,6 +42,7 @@ export class ParquetFile {
     this.#bytes.appendBytes(MAGIC)
     const none = this.#footer(0n, [])
     const one = this.#footer(0n, [{ columns: [], num_rows: 0n, total_byte_size: 0n }])
+    // The two footers first differ in the byte that has the length of the list of row groups.
     const before = none.findIndex((byte, at) => byte !== one[at]) + 1
     this.#around = { before, after: none.length - before }
   }
@@ -101,6 +102,7 @@ export class ParquetFile {
     const footer = this.#footer(this.#rows, [], metadata)
     const groupsAt = this.#footer(this.#rows, []).length - this.#around.after
     const count = this.#groups.length
+    // The byte of the empty list is replaced by the header and the items of the real list.
     bytes.appendBytes(footer.subarray(0, groupsAt - 1))
     bytes.appendUint8((Math.min(count, LONG_LIST) << 4) | STRUCT_TYPE)
     if (count >= LONG_LIST) bytes.appendVarInt(count)

@@ -55,6 +55,8 @@ export class RleEncoder {
     const value = this.#last
     let count = this.#repeats
     this.#repeats = 0
+    // A run may begin only after a complete packed group, and needs at least eight numbers. Until
+    // then they are packed.
     for (; count > 0 && (count < GROUP || this.#packedCount % GROUP > 0); count--) this.#pack(value)
     if (count === 0) return
     const encoded = this.#endGroups()

@@ -178,6 +178,8 @@ export async function parquetWriter(
     flush: writeGroup,
     pieces: {
       sizing,
+      // A worker begins a new row group. While a group is open and the pieces are too small to end
+      // it, the main thread must add their rows.
       job: () => (rows === 0 || sizing.fillsGroups ? job : undefined),
       needsNext: () => rows > 0,
       cut: () => {
@@ -194,6 +196,8 @@ export async function parquetWriter(
       }),
       accepts: (facts, isLast) => {
         const { fill } = facts as ParquetFacts
+        // A worker has ended its group with the piece. Any piece but the last is rejected if this
+        // thread would have kept that group open.
         return isLast || fill === 0 || endsGroup(fill)
       },
       join: ({ facts, sizeInBytes }) => {
@@ -325,6 +329,7 @@ class TableColumns {
         return this.#plain({ name, ...bytes, ...optional }, (to, view) => to.addBytes(view[name]))
       case 'utf8':
         return this.#plain({ name, ...text, ...optional }, (to, view) => {
+          // `addBytes` returns true for bytes that it knows to be ASCII, and those need no check.
           if (!to.addBytes(view[name])) checkedText(view, name)
         })
       case 'json':
@@ -423,6 +428,7 @@ function jsonOf(view: RecordView, part: Part): string | undefined {
   const record = view.toRecord()
   if (record[part] === null) return undefined
   const json = part === 'key' ? record.keyJson : record.valueJson
+  // `'text'` means that the part decodes to a string, whose bare text is in the view.
   if (json === 'text') return JSON.stringify(checkedText(view, part).toBuffer()?.toString())
   if (json !== undefined) return json.toString()
   throw new InvalidInputError(`the ${part} at offset ${record.offset} cannot be decoded`, {

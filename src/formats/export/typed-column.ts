@@ -38,6 +38,7 @@ export class TypedColumn {
    * every leaf below the list, however few fields it has.
    */
   listLevels = 0
+  /** The fields that are members of an object, each with its path in the schema. */
   readonly #members = new Map<Field, string[]>()
   readonly #leaves: LeafColumn[] = []
   readonly #newLeaf: (path: Path) => LeafColumn
@@ -48,6 +49,10 @@ export class TypedColumn {
   readonly #fits: (decoded: unknown) => boolean
   readonly #loopFields: ColumnLoopField[] = []
   #loop: ColumnLoop | undefined
+  /**
+   * Whether a loop has been looked for since the last one was closed. `#loop` stays undefined if
+   * there is none.
+   */
   #hasJson = false
 
   constructor(
@@ -68,12 +73,15 @@ export class TypedColumn {
    */
   add(decoded: unknown): boolean {
     const isJson = decoded instanceof JsonValue
+    // Plain JSON needs no check first, because the loop declines a value that does not fit the
+    // type.
     if ((isJson || decoded === undefined) && this.#addInLoop(decoded)) return true
     if (!this.#fits(decoded)) {
       this.#closeLoop()
       return false
     }
     const convert = decoded instanceof TypedValue ? this.#conversionOf(decoded.type) : null
+    // The JSON of a value with a schema can go to the loop too, unless its times need converting.
     if (!convert && decoded instanceof TypedJson && this.#addInLoop(decoded.range, true))
       return true
     this.#flushLoop()
@@ -305,6 +313,8 @@ function listDepthOf(path: Path): number {
 
 /** @param path the schema elements down to and including the repeated group */
 function listContent(item: Field, path: Path, onItems: (count: number) => void): Content {
+  // `empty` is the definition level of an empty list, and `continued` the repetition level of each
+  // item after the first.
   const empty = path.length - 1
   const continued = listDepthOf(path)
   return {

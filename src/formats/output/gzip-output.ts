@@ -97,6 +97,7 @@ export class GzipOutput {
    */
   async #writeWaiting(): Promise<void> {
     if (this.#hasFailed) return
+    // The flag stays set if a write throws.
     this.#hasFailed = true
     for (const bytes of this.#waiting.splice(0)) await this.#file.write(bytes)
     this.#hasFailed = false

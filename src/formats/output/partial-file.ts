@@ -231,6 +231,12 @@ export class PartialFile {
     }
   }
 
+  /**
+   * Makes the partial file hold the bytes that a resume continues: those of the partial file
+   * `unfinished` if that is usable, and otherwise those of the complete file, if any. A partial
+   * file that is not locked or has another hard link is replaced by a copy of itself, so that no
+   * other writer or name shares it.
+   */
   #continue(unfinished: string): void {
     const { path, partialPath } = this
     this.#isNew = findFile(unfinished)?.isFile() !== true || isIncompleteCopy(unfinished, path)

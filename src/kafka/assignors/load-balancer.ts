@@ -76,6 +76,7 @@ export class LoadBalancer {
       this.#nextMost--
       const partition = take(member)
       if (partition !== undefined) return partition
+      // The member has nothing to give, so it is swapped to the end of the range and excluded.
       const last = --this.#mostEnd
       this.#members[at] = this.#members[last] ?? member
       this.#members[last] = member

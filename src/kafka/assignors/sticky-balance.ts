@@ -64,6 +64,7 @@ export class StickyBalance {
       this.#targets.set(memberId, kept)
       this.#active.add(memberId)
     }
+    // The topics with the fewest subscribers are assigned first.
     const topics = [...partitions.keys()].sort(
       (a, b) => this.#subscribersOf(a).length - this.#subscribersOf(b).length || compareText(a, b),
     )
@@ -79,6 +80,8 @@ export class StickyBalance {
     const before = { targets: copy(this.#targets), owners: new Map(this.#owners) }
     const scoreBefore = this.#score()
     const previous = this.#previousOwners()
+    // If no member has to give up a partition, the group is first balanced by moving only the
+    // partitions that had no owner.
     if (!mustRevoke) this.#reassign(free.filter(canMove), previous)
     const isChanged = this.#reassign(all.filter(canMove), previous)
     if (!isFirstAssignment && isChanged && this.#score() >= scoreBefore) {
@@ -168,6 +171,10 @@ export class StickyBalance {
     return score
   }
 
+  /**
+   * Whether the loads differ by at most one, or no member could take a partition of its topics from
+   * a member that has at least two more.
+   */
   #isBalanced(): boolean {
     const order = this.#byLoad()
     if (this.#sizeOf(order[0] ?? '') >= this.#sizeOf(order.at(-1) ?? '') - 1) return true
@@ -207,6 +214,10 @@ export class StickyBalance {
     return isChanged
   }
 
+  /**
+   * Returns the member to which a partition should move, or undefined if no subscriber has at least
+   * two partitions fewer than its owner. The `previous` owner is preferred.
+   */
   #betterOwner(partition: StickyPartition, previous: string | undefined): string | undefined {
     const load = this.#sizeOf(this.#owners.get(partition) ?? '')
     if (previous !== undefined && load > this.#sizeOf(previous) + 1) return previous

@@ -28,6 +28,7 @@ export function assignEvenly({ members, partitions, owned, disputed }: StickyGro
   const targets = new Map<string, StickyPartition[]>()
   const revokedFrom = new Map<StickyPartition, string>()
   const belowMinQuota: string[] = []
+  /** The members that have exactly `minQuota` partitions, and may get one more. */
   let atMinQuota: string[] = []
   for (const { memberId } of members) {
     const own = (owned.get(memberId) ?? [])
@@ -55,6 +56,8 @@ export function assignEvenly({ members, partitions, owned, disputed }: StickyGro
   let next = 0
   for (const partition of all.filter((each) => !assigned.has(each))) {
     if (next >= belowMinQuota.length) next = 0
+    // The members below the minimum are served in turn. After that, each member at the minimum gets
+    // at most one more.
     const memberId = belowMinQuota[next] ?? atMinQuota.shift()
     const target = targets.get(memberId ?? '')
     if (memberId === undefined || target === undefined) break

@@ -36,6 +36,7 @@ export const assignCooperatively: ClientAssignor = (members, partitionCounts) =>
   const owners = new Map([...targets].flatMap(([id, all]) => all.map((each) => [each, id])))
   const isRevoked = (each: StickyPartition): boolean =>
     members.some(({ memberId }) => isOwned(memberId, each) && owners.get(each) !== memberId)
+  // A partition is withheld from its new owner while another member still claims it.
   return toGroupAssignment(targets, (each, memberId) => isOwned(memberId, each) || !isRevoked(each))
 }
 

@@ -127,6 +127,7 @@ export class SchemaSimplifier {
         return ofBytes({ type: 'bytes' }, object)
       default: {
         const plain = this.simplify(object.type, namespace)
+        // Only a primitive such as `{"type":"long"}` can have a logical type for a time.
         if (object.type !== plain.column.kind) return plain
         const names = { name: object['connect.name'], logicalType: object.logicalType }
         return { ...plain, column: primitiveColumn(plain.column, names, this.#dialect) }
@@ -187,6 +188,8 @@ export class SchemaSimplifier {
     const isDecimal =
       (object['connect.name'] ?? this.originals.get(name)?.name) === VARIABLE_DECIMAL &&
       own.map((field) => `${field.name} ${field.node.kind}`).join() === 'scale sint32,value bytes'
+    // Debezium's VariableScaleDecimal is a record of a scale and bytes. Only its own dialect turns
+    // that into a decimal.
     if (isDecimal && this.#dialect === 'debezium') return ofVariableDecimal(schema)
     // A JavaScript object puts names that are integers first, and keeps a repeated name only once.
     // A field that would be printed at another position is left to TypeScript.

@@ -109,6 +109,7 @@ function mayHold(other: AvroObject, own: AvroObject): boolean {
   }
   if (own.fields === undefined) return false
   if (other.fields === undefined) return other.type === 'map'
+  // A record fits another that has all its fields, and a default for each further one.
   const names = new Set(own.fields.map(({ name }) => name))
   const further = other.fields.filter(({ name }) => !names.delete(name))
   return names.size === 0 && further.every((field) => 'default' in field)

@@ -29,7 +29,12 @@ const UNAVAILABLE_BYTES = Buffer.from(UNAVAILABLE)
 const BASE64_BYTES = Buffer.from(btoa(UNAVAILABLE))
 
 interface RowTests {
+  /**
+   * Whether a record belongs in the result. `wantsDeleted` is set if the filter asks for
+   * tombstones, and the result is then the deletions instead of the rows.
+   */
   readonly isSelected: (record: LogRecord, wantsDeleted: boolean) => boolean
+  /** Whether a row has a placeholder that makes the result wrong. */
   readonly isIncomplete: (record: LogRecord) => boolean
 }
 
@@ -116,11 +121,14 @@ function tableSource(
       if (last !== undefined)
         return openSelected(table, { ...selection, filter: filter ?? new RecordFilter(NO_FILTER) })
       const wantsDeleted = filter?.options.tombstones === true
+      // A deletion need not be a tombstone, so `isSelected` and not the filter decides between rows
+      // and deletions.
       const pass = await source.open({ ...selection, filter: filter?.withAnyValue() })
       let hasIncomplete = false
       let report: ReadEvent | undefined
       const onIncomplete = ({ offset }: LogRecord): void => {
         const text = `the row at offset ${offset} of ${source.name} has ${PLACEHOLDER_TEXT}`
+        // `corrects` is set by `--skip-damaged`, which delivers such rows and reports the first.
         if (selection.corrects !== true)
           throw new WrongRecordsError(text, { hint: PLACEHOLDER_HINT })
         if (!hasIncomplete)

@@ -30,6 +30,9 @@ export function truncationCheck(decoded: (source: PartitionSource) => PartitionS
   const firstRows = new Map<PartitionTable, RecordLocation | undefined>()
   return async (table) => {
     tables.push(table)
+    // `table.offsets` has the offsets of the partition's rows, and `table.keyless` those of its
+    // records without a key. Within one partition, the offsets show whether a row is older than the
+    // last TRUNCATE.
     const own = await findLast(table, decoded(table.source), table.keyless, filter)
     if (own !== undefined && (offsetAt(table.offsets, 0) ?? own.offset) < own.offset)
       throw truncatedError(own)
@@ -37,6 +40,8 @@ export function truncationCheck(decoded: (source: PartitionSource) => PartitionS
     if (isLatest) latest = own
     const event = latest
     if (event === undefined) return
+    // In other partitions, the timestamp of the first row must show it. A newer TRUNCATE is
+    // compared with all partitions so far, and a known one only with this partition.
     for (const each of isLatest ? tables : [table]) {
       if (each.source.partition === event.source.partition) continue
       const first = { ...each.offsets, to: Math.min(each.offsets.to, 1) }

@@ -119,6 +119,11 @@ export class DecodedRows {
     return true
   }
 
+  /**
+   * Adds a key or value to the loop's output, and stores its plan in `plans`. Returns its form, or
+   * `DECODE_DECLINED`. `length` is negative for a null, and a part without a `choice` has no
+   * decoder and is copied.
+   */
   #addPart(
     choice: PlanChoice | undefined,
     plans: (Plan | undefined)[],

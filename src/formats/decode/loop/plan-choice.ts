@@ -49,12 +49,17 @@ export function findFramedRule(
     ...plan,
     idJson: schemaIdJson(part, unframe(bytes, headers, part).schema),
   })
+  // The schema id is in a header, so the rule matches that header's value.
   if (header !== null) {
     const isValid = unframe(header, [], part).schema !== undefined
     return isValid ? { plan: withId(), prefix: NO_BYTES, header: Buffer.from(header) } : undefined
   }
+  // The bytes name no schema. If they begin like a schema id, they may have another reading, and
+  // get no rule.
   if (size === 0)
     return MAGIC_BYTES.includes(bytes[0]) ? undefined : { plan, prefix: NO_BYTES, header }
+  // The id is a prefix. It is certain only if it is Confluent's numeric id, with message indexes
+  // after it for Protobuf.
   const hasIndexes = size > ID_BYTES && (bytes[ID_BYTES] ?? 0) < LOWEST_TAG
   const isCertain =
     bytes[0] === 0 && (plan.root.kind === 'message' ? hasIndexes : size === ID_BYTES)
@@ -73,6 +78,10 @@ export class PlanChoice {
   readonly #findRule: FindPlanRule
   readonly #headerName: Buffer
   readonly #rules: PlanRule[] = []
+  /**
+   * The position and length of the schema id header's value in the row that {@link find} is looking
+   * at. The length is -1 if the row has none.
+   */
   #headerStart = 0
   #headerLength = -1
 
@@ -109,12 +118,16 @@ export class PlanChoice {
   find(table: RecordTable, row: number, start: number, length: number): PlanRule | undefined {
     const { bytes } = table
     const [first] = this.#rules
+    // Either no rule is known yet, or the decoder has no schemas and its one rule matches every
+    // row.
     if (first?.header === undefined) return first
     this.#headerLength = -1
     table.visitHeaders(row, this.#visitHeader)
     for (const rule of this.#rules) {
       const { header, prefix } = rule
       if (this.#headerLength !== (header?.length ?? -1)) continue
+      // A rule matches by its header, or else by its prefix. A rule with neither matches bytes that
+      // do not begin like a schema id.
       const fits = header
         ? hasBytesAt(bytes, this.#headerStart, header)
         : prefix.length > 0

@@ -34,6 +34,10 @@ export async function framedProtobufDecoder(
   const readGlueIndex = glueIndexReader(messages, message !== undefined)
   const mayLackIndexes = (bytes: Buffer): boolean =>
     (bytes[0] ?? LOWEST_TAG) >= LOWEST_TAG && isWholeMessage(bytes, FIRST)
+  /**
+   * The message to name in the note on records without indexes. It is undefined if there is no
+   * choice of messages, and once the note is printed.
+   */
   let guessed = message === undefined && messages.at([1])[0] ? messages.at(FIRST)[0] : undefined
 
   return ({ bytes, schema: id, indexes, isGlue }, whole) => {
@@ -51,6 +55,7 @@ export async function framedProtobufDecoder(
       throwIfMachineFailure(error)
       if (!mayLackIndexes(bytes)) throw error
     }
+    // The bytes have no valid indexes but are a whole message, so they are read as the first one.
     if (guessed !== undefined) {
       onNote(
         `records without message indexes are read as ${messageNameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,

@@ -36,6 +36,7 @@ export function protobufPlan(
     const symbols = Object.entries(item.valuesById).map(([id, name]) => symbolNode(name, +id))
     return { kind: 'numbered enum', inner: symbols }
   }
+  // An empty message shows what is printed for each field that a record lacks.
   const unset = new Map(Object.entries(protobufValue(type, type.create())))
   for (const field of type.fieldsArray.toSorted((a, b) => rankOf(a) - rankOf(b) || a.id - b.id)) {
     const { partOf, repeated, required } = field

@@ -43,6 +43,7 @@ export function secondIdCheck(
 ): (part: Part, id: string | undefined) => void {
   // One schema has both an id and a GUID, so each is compared only with its own kind.
   const firsts: { id?: string; guid?: string } = {}
+  /** The text that names two different ids, or undefined while only one has occurred. */
   let both = cache.getOrAdd<string | undefined>('both ids', () => undefined)
   return (part, id) => {
     if (both === undefined) {

@@ -80,6 +80,8 @@ export async function schemaLocations(
   }
   let given = path === undefined ? undefined : at(path)
   if (given === undefined && registry !== undefined) {
+    // A worker thread never asks the registry. If it lacks a schema, it leaves its records to the
+    // main thread.
     const schemas = cache.isCopy
       ? giveUp
       : (await import('./registry.ts')).schemasInRegistry(registry, { loginFile, loginFlag })

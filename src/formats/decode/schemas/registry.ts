@@ -110,6 +110,7 @@ export class Registry {
   async versionsOf(subject: string): Promise<SchemaVersion[]> {
     const path = `subjects/${encodeURIComponent(subject)}/versions`
     const { request, status, statusText, body } = await this.#send(path)
+    // These failures may be temporary, so they must not be taken for a subject without versions.
     if (status === 408 || status === 429 || (status >= 500 && status !== 501)) {
       const { origin, pathname } = request.url
       throw new SchemaRegistryError(`${origin}${pathname} answered ${status}: ${statusText}`)

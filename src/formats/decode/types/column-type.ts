@@ -176,6 +176,8 @@ export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = 
   if (other.isWhole && own.kind === 'double' && !areVersions) return other
   const kinds = [other, own].map(({ kind, time }) => (time ? undefined : kind))
   const hasFraction = kinds.includes('double') || kinds.includes('float')
+  // One version has a long and the other a float or double, so the column is a double that accepts
+  // longs.
   if (areVersions && hasFraction && kinds.includes('long'))
     return { kind: 'double', takesLongs: true }
   const both = unifiedType(other, own)
@@ -216,11 +218,15 @@ function differInUnits(a: FieldType, b: FieldType | undefined): boolean {
 /** Merges two types of which at least one is a time, or has mixed units already. */
 function unifiedTime(a: ColumnType, b: ColumnType, isUnion: boolean): ColumnType {
   const unconverted = unifiedScalar(a, b)
+  // Both have the same type of time, and `a` holds the values of `b` already.
   if (unconverted === a && isSameTime(a.time, b.time)) return a
   const finer = isUnion ? undefined : findFinerTime(a, b)
   if (finer !== undefined) return finer
+  // Times that are stored as text can share a string column.
   if ([a, b].every(({ kind, time }) => kind === 'string' || time?.isText))
     return a.kind === 'string' ? a : { kind: 'string' }
+  // No conversion is possible, so the values stay as they are stored. The column is marked as
+  // mixed, and loses its type of time.
   if (unconverted === a && a.units === 'mixed') return a
   const isTime = unconverted.kind === 'date' || 'unit' in unconverted
   return { ...(isTime ? JSON_TYPE : unconverted), time: undefined, units: 'mixed' }
@@ -236,6 +242,7 @@ function isSameTime(a: TimeType | undefined, b: TimeType | undefined): boolean {
  */
 function findFinerTime(a: ColumnType, b: ColumnType): ColumnType | undefined {
   if (!a.time || !b.time || a.kind === 'string' || b.kind === 'string') return undefined
+  // A time of day cannot be converted to a date or a timestamp.
   if ((a.time.kind === 'time') !== (b.time.kind === 'time')) return undefined
   if (a.time.unit === b.time.unit && !a.units && !a.needsConversion) return undefined
   let finer = UNIT_NANOS[b.time.unit] < UNIT_NANOS[a.time.unit] ? b : a
@@ -258,6 +265,7 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
   if (a.kind === b.kind || (a.takesLongs && b.kind === 'long')) return a
   if (WIDER[a.kind]?.includes(b.kind) === true) return b
   if (WIDER[b.kind]?.includes(a.kind) === true) return a
+  // A float cannot hold every int or integer, but a double holds both.
   const isInexact = [a, b].every(({ kind }) => ['int', 'integer', 'float'].includes(kind))
   return isInexact ? { kind: 'double' } : JSON_TYPE
 }

@@ -73,6 +73,7 @@ export async function findDeclaredType(
   { factory, hasSchemas, createSilent }: PartDecoder,
   seen: SeenSchemas,
 ): Promise<DeclaredType | undefined> {
+  // A decoder without schemas has a fixed type, which the selected records show already.
   if (!hasSchemas && seen.hasRecords) return undefined
   const types: ColumnType[] = []
   let other: DecoderFactory | undefined
@@ -80,6 +81,8 @@ export async function findDeclaredType(
     const subject =
       partitions[0] && (await factory.typesOf?.(partitions[0], `${topic}-${seen.part}`))
     const all = new SeenSchemas(seen.part)
+    // If no file or subject lists the schemas, or no selected record was decoded, the ends of the
+    // topic's first partition with records supply them.
     if (subject?.areListed !== true || !seen.hasRecords) {
       other ??= await createSilent()
       const add = (record: LogRecord): void => all.add(record)

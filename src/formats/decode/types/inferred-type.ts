@@ -105,6 +105,7 @@ export function typeWithJson(
  */
 function typeOfNumberAt(known: ColumnType, bytes: Buffer, start: number, end: number): ColumnType {
   const number = numberAt(bytes, start, end)
+  // A double holds such a number without loss. A long text that reads as 0 may have underflowed.
   const isOrdinary =
     end - start <= SHORT_NUMBER_BYTES &&
     Math.abs(number) <= Number.MAX_SAFE_INTEGER &&
@@ -126,6 +127,8 @@ function typeWithObject(
   const { names, types, members } = layoutOf(known)
   let fields: Map<string, ColumnType> | undefined
   if (!members.find(bytes, start, end)) {
+    // The object has a new name. The type gets a field of nulls for each new name, and the object
+    // is scanned again.
     fields = new Map(known.fields)
     for (const name of memberNamesAt(bytes, start, end, MAX_FIELDS + 1)) {
       if (!fields.has(name)) fields.set(name, NULL_TYPE)

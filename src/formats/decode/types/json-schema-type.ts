@@ -31,6 +31,10 @@ export const JSON_SCHEMA: SchemaFormat = {
   },
 }
 
+/**
+ * Returns the column type of a schema. `known` has the types of the schemas seen so far, and JSON
+ * for those in progress, so a recursive reference becomes JSON.
+ */
 function typeOf(node: JsonNode, known: Map<JsonNode, ColumnType>, depth: number): ColumnType {
   const found = known.get(node)
   if (found !== undefined) return found

@@ -134,6 +134,7 @@ export function primitiveColumn(
 ): ColumnType {
   const ofAvro = findAvroTime(logicalType, stored.kind)
   const ofConnect = findConnectTime(name, stored.kind)
+  // If both name a time in the same unit, Connect's type is used, which knows the infinite values.
   const time = ofAvro && ofAvro.unit !== ofConnect?.unit ? ofAvro : ofConnect
   if (time === undefined) return stored
   const { isText = false, isUtc = false } = time
@@ -142,6 +143,8 @@ export function primitiveColumn(
     const column = timeColumn({ ...time, isUtc: isUtc && (isText || ofConnect === undefined) })
     return { ...column, time, needsConversion: true, isVariable: isText }
   }
+  // The other dialects interpret only their own dates and timestamps, and not in nanoseconds or as
+  // text. Any other time keeps its stored type.
   const known = dialect === 'avro' ? ofAvro : ofConnect
   return known === undefined || isText || known.kind === 'time' || known.unit === 'NANOS'
     ? { ...stored, time, needsDebezium: ofConnect !== undefined }

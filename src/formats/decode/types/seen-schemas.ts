@@ -17,8 +17,8 @@ export class SeenSchemas {
    */
   readonly messages = new Set<string | undefined>()
   /**
-   * The `typesJson` of the previous record. Most records repeat it, and it is then not parsed
-   * again.
+   * The `typesJson` of the previous record, which is the text of its JSON members for types and
+   * schema ids, each after a comma. Most records repeat it, and it is then not parsed again.
    */
   #last: string | undefined
 
