@@ -163,6 +163,7 @@ class DecodedPass implements PartitionPass {
     const records: DecodedRecord[] = []
     const next = viewsOfRecords(event.batch, stored)
     this.#decoder.beginBatch()
+    // The whole batch is decoded before its event is delivered, because `records` cannot wait.
     const pending = untilDone(() => this.#decodeSome(next, records))
     return this.#whenDecoded(pending, { ...event, count: undefined, records: () => records })
   }

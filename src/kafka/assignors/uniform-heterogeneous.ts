@@ -109,6 +109,8 @@ export function* assignHeterogeneous({ members, partitionCounts }: SubscribedGro
       const partition = balancer.nextMostLoaded((member) => partitionsByOwner.get(member)?.pop())
       if (partition === undefined) break
       const member = balancer.nextLeastLoaded()
+      // Picking the two members can change the balancer's lowest and highest load, so the move may
+      // be needless after all.
       if (balancer.isBalanced) break
       give(owners, partition, member)
       moved++
@@ -160,6 +162,8 @@ function* subscribedTopics(
     }
     for (const [id, partitions] of assigned) {
       const topic = byId.get(id)
+      // The member loses the partitions of a topic that it no longer subscribes to. If it does
+      // subscribe, it was the last to be added.
       if (topic?.subscribers.at(-1) !== member) continue
       for (const partition of partitions) {
         // The leader of a classic group may have assigned a partition that does not exist.

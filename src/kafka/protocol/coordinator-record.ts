@@ -154,6 +154,7 @@ export interface TransactionRecord {
 export function readTransactionRecord(record: CoordinatorRecord): TransactionRecord {
   const found = readCoordinatorRecord(TRANSACTION_CODECS, record)
   if (found === undefined) {
+    // An unknown type is a newer version of the key here, for which `checkVersion` throws.
     checkVersion(TRANSACTION_LOG_KEY, record.key.readInt16BE())
     throw new TypeError('the only type of key is known')
   }

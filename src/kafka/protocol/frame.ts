@@ -117,6 +117,7 @@ export function writeResponseInSteps<T>(
   )
   message.write(writer, value, version)
   const chunks = writer.chunks()
+  // The writer has no chunks yet if it has deferred the rest of a long array to later steps.
   return chunks === undefined ? finishInSteps(writer, options.keptBytes) : frameOf(writer, chunks)
 }
 
@@ -145,6 +146,7 @@ export function writeResponse<T>(
   ...response: Parameters<typeof writeResponseInSteps<T>>
 ): ResponseFrame {
   const written = writeResponseInSteps(...response)
+  // A short response is a frame already, and a long one is a generator.
   if ('totalBytes' in written) return written
   for (;;) {
     const step = written.next()

@@ -322,6 +322,8 @@ export class ProtocolReader extends Reader {
       )
     }
     const isAfterMuchText = this.#textBytesLeft < MAX_TEXT_BYTES - REREAD_TEXT_BYTES
+    // `#elementsToPause` is finite only during `readSome`. An array that would be costly to decode
+    // again is then read so that it can pause and resume.
     if ((count >= REMEMBERED_ELEMENTS || isAfterMuchText) && this.#elementsToPause !== Infinity) {
       return this.#longArray(count, readElement, version)
     }

@@ -1,3 +1,16 @@
+/**
+ * Encodes Kafka's messages, without copying large data and without encoding a huge response all at
+ * once. These words have distinct meanings here:
+ *
+ * - A slice stands for records that are stored elsewhere, such as in a segment. Only its size is
+ *   known here.
+ * - A chunk is one thing to send: a Buffer or a slice. A message is sent as a list of chunks.
+ * - An insertion is something that belongs at a position of the writer's buffer but is not written
+ *   into it: a slice, large data, or the deferred elements of an array.
+ * - A piece is the list of chunks that one step yields. It ends where the next deferred elements
+ *   begin, so a step encodes only about `pieceBytes`.
+ * - The tail is the pieces at the end of a message that are encoded only while it is sent.
+ */
 import assert from 'node:assert/strict'
 import { textBytes, Writer } from '../../base/bytes/writer.ts'
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
@@ -27,8 +40,9 @@ export interface RecordsSlice {
 export type Records = Buffer | RecordsSlice
 
 /**
- * A function that writes the remaining elements of an array, which were deferred because the
- * current piece was full.
+ * A function that writes the remaining elements of an array, which were deferred because the buffer
+ * had reached `pieceBytes`. It can be called more than once, and may defer elements again. It is
+ * the only function among the chunks that wait to be sent, so `typeof` identifies it.
  */
 type DeferredElements = (writer: ProtocolWriter) => void
 
@@ -47,18 +61,20 @@ export interface Tail {
 
 /**
  * Writes the fields of one message. Each method is the counterpart of the one in ProtocolReader
- * (kafka/protocol/reader.ts).
+ * (src/kafka/protocol/reader.ts).
  *
  * Three things are not written into the buffer: slices of records, large data, and the rest of an
- * array once the buffer holds a whole piece of `pieceBytes`. Each leaves a seam, which records the
- * position at which it belongs. {@link chunks} and {@link chunksInSteps} return the bytes and the
- * slices in the order in which to send them.
+ * array once the buffer holds `pieceBytes`. Each becomes an insertion, which records the position
+ * at which it belongs. {@link chunks} and {@link chunksInSteps} return the bytes and the slices in
+ * the order in which to send them.
  */
 export class ProtocolWriter extends Writer {
+  /** The insertions, in the order of their positions `at` in the buffer. */
   readonly #seams: { readonly at: number; readonly slice: Records | DeferredElements }[] = []
   readonly #pieceBytes: number
   #message: MessageShape | undefined
   #flexible = false
+  /** The size of the slices and the large data among the insertions. */
   #sliceBytes = 0
 
   /**
@@ -176,7 +192,7 @@ export class ProtocolWriter extends Writer {
     return this
   }
 
-  /** Writes a `records` field. A slice leaves a seam instead of its bytes. */
+  /** Writes a `records` field. A slice becomes an insertion, whereas a Buffer is always copied. */
   records(value: Records | null): this {
     return this.nullableRecords(this.#present(value))
   }
@@ -215,6 +231,8 @@ export class ProtocolWriter extends Writer {
     version: number,
   ): this {
     for (let i = from; i < elements.length; i++) {
+      // The buffer is full, so the elements from `i` on are deferred. The fields after the array
+      // are still written here, and the insertion puts the elements before them.
       if (this.length >= this.#pieceBytes) {
         return this.#addSeam((next) => next.#elements(elements, i, writeElement, version))
       }
@@ -306,6 +324,8 @@ export class ProtocolWriter extends Writer {
   *chunksInSteps(keptBytes = Infinity): Generator<void, { chunks: Records[]; tail?: Tail }, void> {
     const chunks: Records[] = []
     const coming = this.#parts().reverse()
+    // First, pieces are encoded and kept until the message ends or `keptBytes` are used up. Slices
+    // take no memory, so they do not count.
     let room = keptBytes
     for (const piece of this.#pieces(coming)) {
       for (const chunk of piece) {
@@ -316,6 +336,9 @@ export class ProtocolWriter extends Writer {
       if (room <= 0) break
       yield
     }
+    // The rest becomes the tail, whose size is needed first because a frame begins with its size.
+    // This pass encodes the tail only to measure it, and drops the bytes. It consumes a copy of
+    // `remaining`, so that the tail can encode the same pieces again when it is sent.
     let sizeInBytes = 0
     for (const piece of this.#pieces([...coming])) {
       for (const chunk of piece) sizeInBytes += sizeOf(chunk)
@@ -327,11 +350,14 @@ export class ProtocolWriter extends Writer {
   /**
    * Yields the chunks of one piece at a time, and encodes deferred elements when it reaches them.
    *
-   * @param coming a stack of the parts that remain, with the next one last. It is updated with each
-   * piece.
+   * @param remaining a stack of the chunks and deferred elements that are not yielded yet, with the
+   * next one last. Each piece is removed from it, so a later call continues where this one has
+   * stopped.
    */
   *#pieces(coming: (Records | DeferredElements)[]): Generator<Records[], void, void> {
     for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
+      // Deferred elements come next. A new writer encodes them, and its output takes their place on
+      // the stack.
       if (typeof part === 'function') {
         const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
         next.#message = this.#message
@@ -340,11 +366,17 @@ export class ProtocolWriter extends Writer {
         coming.pop()
         for (const each of next.#parts().reverse()) coming.push(each)
       }
+      // The piece is all chunks up to the next deferred elements, or up to the end if there are
+      // none.
       const rest = coming.findLastIndex((each) => typeof each === 'function')
       yield coming.splice(rest + 1).reverse() as Records[]
     }
   }
 
+  /**
+   * Splits the buffer at the insertions, and returns its ranges and the insertions in the order of
+   * the message. Empty ones are left out.
+   */
   #parts(): (Records | DeferredElements)[] {
     const written = this.view()
     const parts: (Records | DeferredElements)[] = []

@@ -91,8 +91,10 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     if (tap.pos > bytes.length) throw new InvalidInputError(TRUNCATED)
     if (tap.pos < bytes.length) throw new InvalidInputError('trailing data')
     const written = out.since(start)
+    // A string carries no JSON, because a record holds it as bare text.
     const json = written[0] === QUOTE ? undefined : written
     const read = (): unknown => readAvro(type, new Tap(bytes))
+    // Only a value that can never need a type name gets a plan.
     if (!typeNames.areNeeded && !isBytes && !mayBeBytes)
       return new PlannedValue(read, plan, bytes.length, json)
     // Bytes that begin like a schema id get a type name. Without it they would be mistaken for a

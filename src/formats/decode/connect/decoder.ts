@@ -63,6 +63,8 @@ export function connectDecoder(dialect: Dialect): (bytes: Buffer) => unknown {
     }
     const schema = json.toString('utf8', starts[0], ends[0])
     const payload = json.subarray(starts[1], ends[1])
+    // The converter writes a null schema for data that has none, so the type is inferred from the
+    // payload.
     if (schema === 'null') return typedValueOf(decodeJson(payload))
     const head = Buffer.from(`{"schema":${schema},"payload":`)
     let type = cached.find((it) => it.head.equals(head))?.type

@@ -79,6 +79,7 @@ export function integerFastPath(largest: string): FastPath {
     const end = afterDigits(bytes, first, bytes.length)
     const digit = bytes[first] ?? NINE
     const fits = end - first < largest.length + (digit < largest.charCodeAt(0) ? 1 : 0)
+    // A leading zero is accepted only in the number 0 itself, and not in `-0`.
     return fits && (digit !== ZERO || end === start + 1) ? end : NOT_JSON
   }
 }
@@ -187,6 +188,7 @@ function findUnscaled(bytes: Buffer, start: number, end: number): number | undef
   const length = end - start - 2
   if (length !== SMALL_BASE64_LENGTH && length !== SMALL_BASE64_LENGTH / 2) return undefined
   const padding = bytes[end - 2] !== PADDING ? 0 : bytes[end - 3] === PADDING ? 2 : 1
+  // The top bit of the first digit is the sign, and starting from -1 extends it.
   let integer = (BASE64_DIGITS[bytes[start + 1] ?? 0] ?? 0) >= 32 ? -1 : 0
   for (let at = start + 1; at < end - 1 - padding; at++) {
     const digit = BASE64_DIGITS[bytes[at] ?? 0] ?? -1

@@ -58,9 +58,12 @@ export class PayloadPrinter {
     const { length } = this.#out
     let end = type.fastPath?.(bytes, start, this) ?? NOT_JSON
     if (end !== NOT_JSON) return end
+    // The fast path has failed, so the value is parsed. This call resets the scanner's flag for
+    // skipped whitespace, so that the next call reports on this value alone.
     takePassedBlank()
     end = afterValue(bytes, start, bytes.length)
     if (end === NOT_JSON || takePassedBlank()) return NOT_JSON
+    // Any output of the failed fast path is undone.
     this.#out.truncate(length)
     this.#copied = copied
     this.replace(start, end).text(jsonTextOf(type.read(bytes.subarray(start, end))))

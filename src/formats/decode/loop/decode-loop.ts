@@ -59,6 +59,10 @@ export class DecodeLoop {
   readonly #output: number
   /** The address of each loaded plan in the module's memory, or 0 for a plan that is too large. */
   #addresses = new WeakMap<PlanNode, number>()
+  /**
+   * The address at which the next plan is loaded. The plans lie between the addresses `#plans` and
+   * `#output`.
+   */
   #free: number
   /** The plan of the previous call. Most rows have the same one, which saves a lookup. */
   #lastPlan: PlanNode | undefined
@@ -91,6 +95,8 @@ export class DecodeLoop {
   add(plan: PlanNode | undefined, window: ByteWindow, start: number, end: number): number {
     const from = this.#input.addressOf(window, start, end)
     const address = plan && this.#addressOf(plan)
+    // Either the input could not be loaded into the module's memory, or the plan is too large.
+    // Without a plan, `address` is undefined.
     if (from === -1 || address === 0) return DECODE_DECLINED
     const to = this.#output + this.length
     const after =
