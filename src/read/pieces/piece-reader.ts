@@ -107,6 +107,8 @@ export class PieceReader {
    */
   read(piece: PartitionPiece, keepsAll: boolean): { source: PartitionSource; marks: BatchMarks } {
     this.#piece = piece
+    // A piece with a start offset is a whole partition, whose new walk already begins at that
+    // offset.
     if (piece.startOffset === undefined) this.#moveTo(piece)
     this.#walk.stopAt(piece.to)
     const marks = (this.#marks = new BatchMarks({
@@ -131,6 +133,7 @@ export class PieceReader {
     this.#lookahead?.close()
   }
 
+  /** Guesses whether a batch is aborted or, if the lookahead is used, still open. */
   #isLeftOut(batch: TransactionPart): boolean {
     if (this.#lookahead !== undefined) return this.#lookahead.outcomeOf(batch) !== 'committed'
     return (this.#aborts ??= new IndexedAborts(this.#context, MAX_INT64)).isAborted(batch)
@@ -179,6 +182,7 @@ export class PieceReader {
       isDone: false,
       next: () => {
         const event = pass.next()
+        // A `cut` event means that the walk has reached the end of the piece.
         if (event === undefined || event.kind === 'cut') return undefined
         marks.see(event)
         return event
@@ -189,6 +193,9 @@ export class PieceReader {
     }
   }
 
+  /**
+   * Records a batch of the walk in the marks, by which the command checks the piece and skips it.
+   */
   #add(batch: Batch, at: LogPosition, nextOffset: number): void {
     if (batch.sizeInBytes > this.#maxBatchBytes || !Number.isSafeInteger(nextOffset)) giveUp()
     const { endOffset } = this.#piece

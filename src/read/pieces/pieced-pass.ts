@@ -95,11 +95,14 @@ export class PiecedPass implements PartitionPass {
   #handle(event: ReadEvent | undefined): ReturnType<PartitionPass['next']> {
     if (event !== undefined && event.kind !== 'cut') return event
     const piece = this.#piece
+    // `isFirst` means that the pass has begun anew, as after a broker's change, so the current
+    // piece is dropped unfinished.
     if (piece !== undefined && event?.isFirst !== true) {
       if (event && comparePositions(event.at, piece.to) < 0) return this.#skipRange(event)
       if (event || piece.isLast) this.#options.onDone(piece)
     }
     this.#piece = undefined
+    // Without an output the consumer takes no cuts, so the next piece begins at once.
     if (event && this.#options.output === undefined) return this.#begin(event)
     return (this.#cut = event)
   }
@@ -133,12 +136,15 @@ export class PiecedPass implements PartitionPass {
   ): ReadEvent | undefined {
     const { output, endOffset = Infinity } = this.#options
     const ranges = result.ranges.filter(({ nextOffset }) => nextOffset < endOffset)
+    // A search gives the ranges without a match, which are skipped one by one.
     if (order.message.job.kind === 'search') {
       const bytes = ranges.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0)
       if (bytes < USEFUL_SHARE * piece.sizeInBytes) return undefined
       this.#ranges = ranges
       return this.#skipRange(cut)
     }
+    // Any other job gives one range with its output. The consumer must accept the output, and the
+    // pass must be able to skip the range.
     const made = finishedPieceOf(order, result)
     if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.skip(ranges[0]))
       return undefined
@@ -146,6 +152,10 @@ export class PiecedPass implements PartitionPass {
     return made
   }
 
+  /**
+   * Skips the next range of a search if the pass has reached it. If the pass refuses, the rest of
+   * the piece is read.
+   */
   #skipRange(cut: PieceCut): ReadEvent {
     const [range] = this.#ranges
     if (range !== undefined && comparePositions(range.from, cut.at) <= 0) {
@@ -156,6 +166,10 @@ export class PiecedPass implements PartitionPass {
     return NOTHING_PASSED
   }
 
+  /**
+   * Sets the next cut: at the next range to skip, or else at the end of the piece unless that ends
+   * the partition.
+   */
   #askForCut(cut: PieceCut): void {
     cut.stopAt(
       this.#ranges[0]?.from ?? (this.#piece?.isLast === false ? this.#piece.to : undefined),

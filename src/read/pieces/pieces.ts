@@ -141,6 +141,8 @@ export class Pieces {
       derivedSource(source, {
         open: async ({ output: given, ...selection }): Promise<PartitionPass> => {
           const output = decoding && given
+          // The pass needs no pieces here if an outer wrapper already cuts it, or if the workers
+          // would have neither an output nor a filter.
           if (selection.hasCuts === true || (output ?? selection.filter) === undefined)
             return source.open(selection)
           const pass = await source.open({ ...selection, hasCuts: true })

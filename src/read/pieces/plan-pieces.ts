@@ -87,10 +87,12 @@ export function* planPieces(
       isSmall || options.readsHeaders === true || log === undefined
         ? NO_SAMPLE
         : samplesOf(log)(Math.floor(position / BYTES_PER_SAMPLE))
+    // A piece is at least as large as an average batch.
     const most = Math.max(options.recordBytes / growth, batchBytes)
     const sizeInBytes = Math.min(leftBytes, isSmall ? smallBytes : Math.ceil(most))
     leftBytes -= sizeInBytes
     position += sizeInBytes
+    // The end of the piece is carried over into the segment in which it lies.
     while (index < logs.length - 1 && position >= (logs[index]?.size ?? 0))
       position -= logs[index++]?.size ?? 0
     const to = { segment: logs[index]?.segment ?? 0n, position }

@@ -128,9 +128,13 @@ export class PiecePool {
     later: readonly PieceOrder[],
   ): Promise<PieceResult | undefined> | undefined {
     this.#withdraw(order)
+    // The number of later pieces that the command should read itself: one if it reads this piece
+    // too, none if the result is ready, and two if it has to wait. A later order that is released
+    // was withdrawn for that.
     const keptCount = order.isReleased ? 1 : order.task.hasResult(0) ? 0 : 2
     if (later.filter(({ isReleased }) => isReleased).length < keptCount) {
       const [first, second] = later.filter(({ task }) => task.isUntouched)
+      // The last order that no worker has begun is left to the workers.
       if (first && second) this.#withdraw(first)
     }
     return order.isReleased ? undefined : order.task.take(0)
@@ -144,6 +148,7 @@ export class PiecePool {
     if (message.memory !== undefined) this.#released.push({ memory: message.memory, task })
   }
 
+  /** Takes an order back, unless a worker has begun it. */
   #withdraw(order: PieceOrder): void {
     if (order.task.withdraw(0)) this.release(order)
   }

@@ -59,6 +59,8 @@ export class PieceQueue {
     const entries = this.#entries
     const isResized = scale !== this.#scale
     this.#scale = scale
+    // Where a pass begins, the queue is kept from a piece that starts exactly at the cut. Without
+    // one, or with a new scale, the pieces are planned anew.
     if (cut.isFirst || isResized) {
       const index = entries.findIndex(
         ({ piece }) =>
@@ -67,6 +69,7 @@ export class PieceQueue {
       this.#drop(index < 0 ? Infinity : index)
       if (index < 0) this.#plan = plan()
     }
+    // The pieces that end at or before the cut are dropped.
     for (; ; this.#drop(1)) {
       const piece = (entries[0] ?? this.#add())?.piece
       if (piece?.source !== source) return undefined

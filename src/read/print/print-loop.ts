@@ -34,6 +34,10 @@ const TEXT_BYTES = 16
 const PART_BYTES = TEXT_BYTES + 4
 const CODE_POINTS = 0x110000
 const BLOCK_CODES = 256
+/**
+ * The states of a block of code points: the loop has met one of them (`ASKED`), or their escapes
+ * are filled in (`KNOWN`).
+ */
 const ASKED = 1
 const KNOWN = 2
 const ENCODINGS = ['utf8', 'base64', 'hex'] as const

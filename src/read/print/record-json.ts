@@ -186,6 +186,11 @@ export function internalRecordJson({
   }
 }
 
+/**
+ * Writes a key or a value.
+ * @param json the result of a decoder: its JSON, `'text'` if `bytes` are a decoded text to write as
+ * a string, or undefined if nothing was decoded
+ */
 function writeKeyOrValue(
   out: TextBuffer,
   bytes: ByteView,

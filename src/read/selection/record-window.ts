@@ -159,6 +159,8 @@ export class RecordWindow {
   add(batch: RecordBatch, sharesSource: boolean): boolean {
     const { table } = this
     const isPlain = batch.compressionId === 0
+    // The first batch decides where the window's records lie: in the buffer that the batches were
+    // read into, or in a buffer of decompressed payloads.
     if (this.sizeInBytes === 0) {
       if (isPlain && sharesSource) table.clear(batch.source)
       else if (this.#hasLargePayloads || !PayloadBuffer.accepts(batch)) return false

@@ -224,12 +224,19 @@ export class CommittedRecords {
       return outcome === 'committed' && this.#completeness === 'whole' ? 'given' : 'undecided'
     }
     if (outcome === 'committed') return 'given'
+    // An open transaction whose marker may have been lost is left out too. Any other open one
+    // depends on whether a writer can still end it.
     if (outcome === 'aborted' || doubt !== undefined) return 'left-out'
     this.#openTransactionState ??= this.#judgeOpen()
     if (this.#openTransactionState === 'undecided') return 'undecided'
     return this.#openTransactionState === 'running' ? 'held' : 'left-out'
   }
 
+  /**
+   * Decides what a transaction without a marker means in this log: a writer may still end it
+   * (`running`), none will (`abandoned`), or its marker may be in a file that was not given
+   * (`undecided`).
+   */
   #judgeOpen(): 'undecided' | 'running' | 'abandoned' {
     const { follow, highWatermark, hasWriter } = this.#selection
     // The writer in this process locks out all others, and ends no transaction itself.

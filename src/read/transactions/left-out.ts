@@ -40,6 +40,9 @@ export class LeftOutBatches {
 
   readonly add = ({ from, to, count }: LeftOutBatch): void => {
     this.#first ??= from
+    // A batch between `#first` and `#end` is taken for a repeat. One below `#first` is from a read
+    // that began earlier, whose later batches could not be told from repeats, so the count becomes
+    // unknown.
     if (count === undefined || from < this.#first) this.count = undefined
     else if (this.count !== undefined && from >= this.#end) this.count += count
     if (to > this.#end) this.#end = to

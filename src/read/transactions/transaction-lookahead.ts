@@ -30,7 +30,10 @@ export interface LookaheadOptions extends Omit<
 type Outcome = 'committed' | 'aborted' | 'open'
 
 interface Doubt extends TransactionInDoubt {
-  /** See `TransactionOutcomes.isAtLoss`. */
+  /**
+   * Whether damage or a proven loss may have destroyed the marker; see
+   * `TransactionOutcomes.isAtLoss`.
+   */
   readonly isAtLoss: boolean
 }
 
@@ -123,8 +126,10 @@ export class TransactionLookahead {
     active.decidedBelow = 0
     while (isUndecided()) {
       if (active.isFinished) return false
+      // Once the earlier aborts are dropped, this scan can no longer decide earlier batches.
       if (scan.aborted.forgetBelow(offset)) active.from = offset
       if (scan.advance()) continue
+      // In a followed log the marker may still be appended, so the scan is not finished.
       if (this.#options.follow) return false
       scan.finish()
       active.isFinished = true

@@ -136,6 +136,7 @@ export class TransactionScan {
     const event = walker.next()
     if (event === undefined || event.kind === 'tail') return false
     if (event.kind === 'batch') {
+      // An overlap lasts only while the scan is at the first of its two batches.
       if (event.position + event.batch.sizeInBytes !== this.#scan.overlap?.position)
         this.#scan.overlap = undefined
       const isInOrder = isChecked || event.claim.baseOffset >= expected
@@ -147,6 +148,8 @@ export class TransactionScan {
       this.#followOverlap(event, expected)
       return true
     }
+    // The walk has reported damage, or the batch was out of order or unreadable. A scan of headers
+    // begins again, and a checked one records that a marker may be lost here.
     if (isChecked) outcomes.damaged()
     else this.beginChecked()
     return true
@@ -235,6 +238,10 @@ export class TransactionScan {
     return isControl || (sizeInBytes === MARKER_BYTES && this.#scan.outcomes.open.size > 0)
   }
 
+  /**
+   * Records the transactions whose markers are lost. Such a marker may lie beyond the log end, so
+   * it is compared with the checkpoint and not with the high watermark.
+   */
   #addLost(markers: readonly LostMarker[]): void {
     const { checkpoint } = this.#options
     for (const marker of markers)

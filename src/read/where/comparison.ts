@@ -142,6 +142,8 @@ function timestampTest(
   const ifLater = kind === '>' || kind === '>=' || kind === '!='
   const ifEqual = kind === '=' || kind === '<=' || kind === '>='
   return () => {
+    // For `=` and `!=` the order does not matter, so a text that plainly differs need not be
+    // parsed.
     if (ifEarlier === ifLater && field.plainlyDiffersFrom(wanted)) return ifEarlier
     if (!field.readTimestamp(actual)) return asJson()
     const order = actual.compare(wanted)

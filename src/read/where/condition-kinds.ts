@@ -191,6 +191,8 @@ export class KindCheck {
   }
 
   findMismatch(): KindMismatch | undefined {
+    // After the field has fitted, only one kind is still reported: base64 for a number, and a plain
+    // number for any other operand.
     const doubt = this.#kind === 'number' ? 'base64' : 'number'
     const fieldKinds = allFieldKinds().filter(
       (it) => this.seen[FIELD_KIND_INDEXES[it]] === 1 && (!this.hasFitted || it === doubt),
@@ -240,6 +242,8 @@ export class KindCheck {
     if (kind === 'text' && this.#isOrder) return this.#findOtherLayout() ?? FITS
     if (kind !== 'number') return this.#fitsString() ? FITS : FIELD_KIND_INDEXES.text
     const field = this.#field
+    // The byte before the closing quote is an equals sign, so the string is no number, and may be
+    // padded base64.
     if (field.byteAt(-2) === EQUALS_SIGN)
       return seen[FIELD_KIND_INDEXES.base64] === 1 || isBase64(field.text())
         ? FIELD_KIND_INDEXES.base64

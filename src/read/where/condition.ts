@@ -125,6 +125,8 @@ export class ConditionTest {
     // `#test` may have set the field, which the compiler cannot know.
     const doubt = this.#doubt as Doubt | undefined
     this.#selectsInDoubt = false
+    // With a doubt, the test is repeated with the doubt counting against the record. If it still
+    // passes, the doubt does not matter.
     return doubt === undefined || this.#test() || doubt
   }
 

@@ -62,6 +62,8 @@ export function readingsOf(text: string): string[] {
   const digits = (/[(−-]/.test(before + minus) ? '-' : '') + number.replaceAll(/\D/g, '')
   const [, { length } = ''] = LAST_GROUP.exec(number) ?? []
   const withPoint = `${digits.slice(0, -length)}.${digits.slice(-length)}`
+  // Three digits after the last separator may be thousands or a fraction. Any other number of
+  // digits is a fraction.
   const readings = length === 0 ? [digits] : length === 3 ? [digits, withPoint] : [withPoint]
   const power = MAGNITUDES.get(unit)
   return power === undefined ? readings : readings.flatMap((it) => [it, `${it}e${power}`])
@@ -128,6 +130,7 @@ export function formattedNumberTest(
   test: () => boolean,
   onDoubt: (() => boolean) | undefined,
 ): () => boolean {
+  // The result for a text that is no number, which meets only `!=`.
   const passedOver = comparison.kind === '!='
   const isOrder = /[<>]/.test(comparison.kind)
   const reading = new JsonField()

@@ -54,6 +54,7 @@ export function parseNanos(text: string, kind: TimeType['kind']): bigint | undef
   if (sign !== undefined) return sign === '-' ? -INFINITE_NANOS : INFINITE_NANOS
   // Java writes a sign before a year outside 0 to 9999, and Debezium writes a Z after a date.
   const year = Number(SIGNED_YEAR.exec(text)?.[0] ?? 2000) - 2000
+  // A signed year is moved near 2000 by whole cycles of 400 years, which are added again below.
   const ms = parseDateTime(
     text.replace(SIGNED_YEAR, String(2000 + (year % 400))).replace(/(?<=-\d\d)Z$/, ''),
   )

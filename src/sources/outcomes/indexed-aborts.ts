@@ -71,6 +71,10 @@ export class IndexedAborts {
     this.#from = this.#decidedTo = this.#bases[this.#next] ?? 0n
   }
 
+  /**
+   * Reads the next segment's index, and raises `#decidedTo` to the last stable offset at the end of
+   * that segment. That comes from the snapshot there, or else from the index's last entry.
+   */
   #readNext(): void {
     const base = this.#bases[this.#next] ?? 0n
     let stable = 0n

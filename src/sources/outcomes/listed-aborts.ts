@@ -148,6 +148,8 @@ export class ListedAborts {
     if (base < 0n) return false
     if (offset <= highest(base, this.#indexes.get(base)?.at(-1)?.lastOffset)) return true
     if (offset < this.#expected.segment(base).endOffset) return true
+    // Nothing more is known of a lost segment. A present one is read: the offset may also be in its
+    // damaged end, unless a snapshot suggests that another segment began there.
     if (positionAmong(bases, base) < 0) return false
     const { endOffset, endsInDamage } = this.#walk(base)
     return offset < endOffset || (endsInDamage && !snapshots.includes(offset))
@@ -161,9 +163,15 @@ export class ListedAborts {
   #isComplete(base: bigint): boolean {
     const { fs, dir, bases } = this.#expected
     const isListed = this.#indexes.get(base) !== undefined
+    // For a lost segment, only an intact index of its own counts.
     if (positionAmong(bases, base) < 0) return isListed
+    // The index is damaged.
     if (this.#indexes.has(base) && !isListed) return false
+    // The log has transaction indexes, so the segment's own markers show whether an entry is
+    // missing.
     if (this.#indexes.size > 0) return !this.#walk(base).hasUnlistedAbort
+    // The log has no transaction index at all. That is believed only if the segment has its offset
+    // index, and no segment has an abort.
     const hasSideFiles = fs.exists(join(dir, offsetIndexFileName(base)))
     return hasSideFiles && !this.#hasUnlistedAbort
   }

@@ -41,9 +41,11 @@ interface UndecidedTransaction extends SnapshotBounds {
    * The transaction as far as it was read. The search replaces this at each of its later batches.
    */
   transaction: OngoingTransaction
+  /** An offset that the marker is known to lie below; `MAX_INT64` if none is known. */
   readonly endedBy: bigint
   /** The offset of the transaction's last record before the latest hole. */
   lastBeforeHole: bigint
+  /** Whether one of the holes at which the transaction was open may be a loss. */
   mayBeLoss: boolean
 }
 
@@ -107,6 +109,7 @@ export class MarkerSearch {
       if (event.kind === 'damage') isDamaged = true
       if (event.kind !== 'batch' || event.batch.lastOffset < start) continue
       const { batch } = event
+      // A marker that cannot be decoded counts as damage.
       if (batch.isControl && ifIntact(() => [markerOutcomeOf(batch)]) === undefined) {
         isDamaged = true
         continue
@@ -139,6 +142,8 @@ export class MarkerSearch {
     if (span === undefined) return
     const { missing, completeness } = this.#evidence
     const absence = isDamaged ? undefined : missing.between(span)
+    // The fate says whether the offsets are `lost`, were `removed` on purpose, or neither is proven
+    // (`unknown`).
     const fate = isDamaged ? 'lost' : absence?.fate
     // The cleaner removes aborted records, so a transaction may safely continue across a gap only
     // if the cleaner has passed the records before it.
@@ -151,6 +156,7 @@ export class MarkerSearch {
     this.#passHole({ ...span, mayBeLoss, isLoss: fate === 'lost', isLeftOut })
   }
 
+  /** Records a hole, and examines each transaction that is open at it. */
   #passHole(hole: Hole): void {
     const { mayBeLoss } = hole
     this.#holes.push(hole)
@@ -162,6 +168,8 @@ export class MarkerSearch {
         known.lastBeforeHole = transaction.lastOffset
         known.mayBeLoss ||= mayBeLoss
       }
+      // A transaction that is still undecided at a left-out file ends here, as aborted and in
+      // doubt.
       if (hole.isLeftOut === true && this.#undecided.delete(transaction.producerId)) {
         this.#abortInDoubt(transaction, [hole])
         this.#open.end(transaction.producerId)
@@ -176,8 +184,11 @@ export class MarkerSearch {
   #examine(transaction: OngoingTransaction, hole: Hole): void {
     const { producerId, lastOffset } = transaction
     const bounds = this.#evidence.boundsOf(transaction, hole)
+    // A snapshot shows that the transaction was still open after the hole.
     if (bounds.openAt >= hole.to) return
     const abort = this.#evidence.aborts.next(transaction)
+    // If the producer's next listed abort is of a later transaction, this one had ended when that
+    // began. If it is this transaction's own, its marker is either in the hole, or still to come.
     if (abort === undefined || abort.firstOffset > lastOffset) {
       this.#undecided.set(producerId, {
         ...bounds,
@@ -211,6 +222,8 @@ export class MarkerSearch {
   #hasEndedBefore(undecided: UndecidedTransaction, batch: Batch): boolean {
     const { transaction, endedBy, mayBeLoss, lastBeforeHole } = undecided
     if (endedBy <= batch.baseOffset) return true
+    // The signs below count only at a possible loss, and only for the producer's first batch after
+    // the hole.
     if (!mayBeLoss || lastBeforeHole < transaction.lastOffset) return false
     // The index would list the transaction if this marker had ended it.
     if (markerOutcomeOf(batch) === 'abort')
@@ -236,6 +249,8 @@ export class MarkerSearch {
       lastBeforeHole < transaction.lastOffset && marker.producerEpoch > transaction.producerEpoch
     if (isCommit && (isOwn || this.#isCovered({ from: openAt, to: marker.baseOffset }))) return
     const before = { ...transaction, lastOffset: lastBeforeHole }
+    // The records before the hole must not be committed on a guess, so they get an abort of their
+    // own in the first hole after them.
     if (isCommit && this.#needsProof(undecided)) {
       const spans = this.#missingIn({ from: lastBeforeHole, to: marker.baseOffset }).slice(0, 1)
       this.#abortInDoubt(before, spans)
@@ -248,6 +263,10 @@ export class MarkerSearch {
     return isUnreported && this.#evidence.completeness !== 'whole'
   }
 
+  /**
+   * Ends a transaction as aborted, although nothing proves that. Its marker gets an offset in
+   * `spans`.
+   */
   #abortInDoubt(transaction: OngoingTransaction, spans: readonly OffsetSpan[]): void {
     const last = spans.at(-1)
     const sharedOffset = last && last.to - 1n
@@ -262,6 +281,8 @@ export class MarkerSearch {
   #end(undecided: UndecidedTransaction, before?: bigint): void {
     const { transaction, openAt, endedBy } = undecided
     const to = lowest(endedBy, before)
+    // The outcome is proven only if the indexes would certainly list an abort. If they probably
+    // would, the guess is a commit.
     const isInDoubt = !this.#isCovered({ from: openAt, to })
     const isCommit = this.#missingIn({ from: openAt, to }).every((part) =>
       this.#evidence.aborts.probablyCovers(part),
@@ -291,6 +312,8 @@ export class MarkerSearch {
     for (const each of this.#undecided.values()) {
       const { transaction, mayBeLoss, forgottenAt = 0n, lastBeforeHole } = each
       const { lastOffset } = transaction
+      // At a possible loss, weaker signs show the end too: a later snapshot without the producer,
+      // and a listed abort whose last stable offset is beyond the transaction.
       const expiredAt = forgottenAt > lastOffset ? forgottenAt : undefined
       const endedBy = mayBeLoss
         ? lowest(each.endedBy, expiredAt, aborts.stableAt(lastOffset))

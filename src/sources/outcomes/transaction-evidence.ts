@@ -106,6 +106,8 @@ export class TransactionEvidence {
       // proves nothing.
       if (entry.lastOffset < lastOffset && entry.producerEpoch <= producerEpoch) continue
       const first = entry.currentTxnFirstOffset
+      // The producer has no open transaction in this snapshot, or a later one, so this transaction
+      // has ended.
       if (first < 0n || first > lastOffset)
         return { openAt, endedBy: first < 0n ? offset : first, forgottenAt }
       openAt = offset

@@ -183,12 +183,20 @@ export class TransactionOutcomes {
     return (this.#knownEvidence ??= new TransactionEvidence(this.#log))
   }
 
+  /**
+   * Whether a gap may have contained markers: it is at damage, between segments, or a missing end
+   * of the log.
+   */
   #mayLackMarkers(gap: OffsetSpan): boolean {
     if (this.#isDamaged || this.#repaired?.isLacking(gap) === true) return true
     if (this.#evidence.betweenSegments(gap) !== undefined) return true
     return gap.to === MAX_INT64 && this.#evidence.afterEnd(gap.from) !== undefined
   }
 
+  /**
+   * Searches from the first missing offset on, and keeps the lost markers until the walk reaches
+   * them.
+   */
   #search(from: bigint): void {
     this.#walks ??= new RepeatedWalks(
       readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir),

@@ -182,6 +182,7 @@ class LogChunks implements BatchesAhead {
     return headers.subarray(at, this.#at)
   }
 
+  /** Moves past the next header, and past its batch in the file. */
   #pass(headers: Buffer): void {
     this.#position += headers.readInt32BE(this.#at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
     this.#at += keptHeaderBytes(headers, this.#at)
