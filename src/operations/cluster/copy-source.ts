@@ -69,6 +69,9 @@ export async function openCopySource(
     // In a whole copy between clusters, each record follows the same records as in its source.
     const keepsOrder = connection !== undefined && !from.isFiltered
     const retentionMs = BigInt(facts.configs?.['retention.ms'] ?? -1)
+    // Records from this timestamp on would expire by their age in the source too. If the order
+    // changes, that excludes the records that have arrived late, which are older than the source's
+    // first records by more than a tenth of its retention.
     const expiresFrom =
       keepsOrder || retentionMs < 0n
         ? 0n
@@ -105,6 +108,8 @@ async function firstTimestampOf(
   const listed = await listOffsets(cluster, places, [first])
   return listed
     .values()
+    // A partition's result is a function that returns its offsets, or an error, which counts as no
+    // timestamp.
     .map((at) => (typeof at === 'function' ? at(first).timestamp : -1n))
     .reduce((least, time) => (time < 0n ? least : lowest(least, time)), MAX_INT64)
 }

@@ -122,6 +122,7 @@ export class DestinationTopic {
     await topic.#check(plan.isNew)
     const open = async (): Promise<DestinationTopic> => {
       const state = await plan.apply()
+      // Another client has created the topic meanwhile, so it is checked again as an existing one.
       if (state === undefined) return (await DestinationTopic.check(cluster, name, options)).open()
       topic.#state = state
       if (!isAsPlanned(state, plan)) {
@@ -261,6 +262,9 @@ export class DestinationTopic {
     if (!this.#allowsOldAfterRecent || survey.oldestTime >= limits.oldBefore) return
     const { oldBefore, keeps } = await this.#listPreceding()
     if (keeps.every(Boolean)) return
+    // `keeps` says of each partition whether it has a recent record. Some have none, so the input
+    // is read again to see whether an old record would reach one of them before a recent record
+    // does.
     const trial = new PrecedingRecords(oldBefore, keeps)
     await place?.(keeps.length, (table, row, partition) => {
       if (trial.isLost(table, row, partition))
@@ -297,6 +301,8 @@ export class DestinationTopic {
       ? this.#limits(sharingPartitions(partitions, this.#options), accepted)
       : this.#limits(Infinity)
     const isAgeAccepted = accepted.includes('retention.ms') || (acceptLoss && !mayTurnOff)
+    // These limits refuse nothing, and only cause one warning: the size limit, and the age limit if
+    // the user has accepted a loss by it.
     let noted: RetentionLimits | undefined = this.#limits(
       partitions,
       isAgeAccepted ? [] : ['retention.ms'],
@@ -305,9 +311,12 @@ export class DestinationTopic {
     return (extent) => {
       const excess = limits.findExcess(extent)
       if (excess !== undefined) {
+        // A topic that the command has created first gets its retention turned off.
         if (mayTurnOff) return true
         if (!this.#allowsOldAfterRecent)
           throw this.#refusal('the remaining records were not sent', excess)
+        // Old records may follow recent ones, which `admit` checks for each row. It needs a listing
+        // of the preceding records that is not too old.
         if (this.#preceding === undefined || now() > this.#listedAtMs + listingMs) return true
       }
       const unjudged = noted?.findExcess(extent)

@@ -77,6 +77,8 @@ export class FollowedClusterTopics {
     const topic = this.#topicOf.get(from)
     if (topic === undefined) return open()
     let pass: PartitionPass | undefined
+    // This is the topic's `foundCount` when the pass last found the topic missing. The next lookup
+    // that finds the topic raises the count, and so ends the pause.
     let missedAtCount = 0
     const isPaused = (): boolean => topic.isReplaced || missedAtCount === topic.foundCount
     const pause = (error: unknown): void => {

@@ -21,6 +21,7 @@ export async function startOfLast(
     const offsets = offsetsIn(read(range))
     while ((await offsets.next()).done !== true) missing--
     if (missing === 0) return start
+    // The window has more records than are needed, so it is read again to skip the surplus.
     if (missing < 0) {
       for await (const offset of offsetsIn(read(range))) if (missing++ === 0) return offset
       return start

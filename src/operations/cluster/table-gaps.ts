@@ -35,6 +35,8 @@ export class TableGaps {
   see(batch: Batch): void {
     const { lastOffset } = batch
     if (lastOffset < this.#nextOffset) return
+    // A full batch has a record at each of its offsets, so only the gap before it matters. Any
+    // other batch is decoded only if it may hold a chosen offset.
     const isFull =
       batch.magic >= MAGIC_VALUE_V2 && BigInt(batch.count ?? 0) > lastOffset - batch.baseOffset
     if (isFull) this.#skipTo(batch.baseOffset)

@@ -184,6 +184,7 @@ export class TopicAppender implements RecordSink {
   add(rows: InputRows): void {
     const { table, start, end } = rows
     const { partition, admit, onRecord } = this.#options
+    // The loop is the WebAssembly code that encodes the rows, if it can be used for them.
     const loop = findEncodeLoop(rows)
     const hasRoom: HasRoom = (each, row) => {
       const lane = this.#lane(each)
@@ -272,6 +273,10 @@ export class TopicAppender implements RecordSink {
     }
   }
 
+  /**
+   * Whether a partition's open batch is to be sent now: it is large enough, and no earlier batch is
+   * unacknowledged.
+   */
   #isDue({ open, unacknowledged }: Lane): boolean {
     return unacknowledged === 0 && (open?.builder.uncompressedSize ?? 0) >= this.#size.enoughBytes
   }

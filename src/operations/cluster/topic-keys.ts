@@ -60,6 +60,8 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
   const failures = [...listed.values()].filter((each) => each instanceof KafkatsError)
   const used = partitions.flatMap((from) => {
     const at = listed.get(from.name)
+    // A partition's result is a function that returns its offsets, or an error, which is in
+    // `failures`.
     if (typeof at !== 'function') return []
     const [start, end] = [at(LOG_START).offset, at(HIGH_WATERMARK).offset]
     const count = BigInt(sample.recordsPerPartition + (appended[from.partition] ?? 0))
@@ -106,5 +108,7 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     unread = unread.filter((_, index) => isRead[index] !== true)
   }
   const isForbidden = failures.some(({ kafkaError }) => kafkaError === 'TOPIC_AUTHORIZATION_FAILED')
+  // The result is `forbidden` if the user may not read the topic, the first error after any other
+  // failure, and otherwise `read`.
   return isForbidden ? 'forbidden' : (failures[0] ?? 'read')
 }

@@ -156,6 +156,7 @@ export class OffsetListing {
       let found = (await listing).get(from.name)
       // The topic may be back since the shared listing was made.
       if (found instanceof TopicGoneError) found = (await this.#list([from], target)).get(from.name)
+      // A partition's result is a function that returns its offsets, or an error.
       if (typeof found === 'function') return found(target)
       throw found ?? from.refused(undefined, 'returns no offset of')
     }

@@ -127,6 +127,8 @@ class TopicSources implements FollowedTopicChanges {
         openAt: await openOffsetOf(from, selection, listing),
       })
       const first = await partOf(offsets.listingFor(from), fetched)
+      // The reader can ask for a further part of the partition from an offset, which gets a new
+      // listing.
       return new PartitionReader(first, selection, (startAt) =>
         partOf(offsets.renew(from), { ...fetched, startAt }),
       )
@@ -158,6 +160,7 @@ class TopicSources implements FollowedTopicChanges {
   }
 
   async #lookUp(): Promise<void> {
+    // No other lookup begins while this one runs.
     this.#lookedUpAtMs = Infinity
     try {
       this.#added.push(...this.sourcesOf(await this.#findChosen()))

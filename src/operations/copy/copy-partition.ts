@@ -122,6 +122,8 @@ export async function copyPartition(
   const fs = options.skipDamaged
     ? withRightNames(partitionDir.fs, partitionDir.dir)
     : partitionDir.fs
+  // `outcomes` follows the transactions of the source, and names the markers that are lost, so that
+  // the copy can get new ones in their place.
   const outcomes = new TransactionOutcomes({ ...partitionDir, fs })
   const replaceMarkers = (markers: readonly LostMarker[]): void => {
     for (const marker of markers) {
@@ -153,6 +155,8 @@ export async function copyPartition(
     const batch = batches === 0 && whole.baseOffset < first ? batchFrom(whole, first) : whole
     let bytes = recompressed(batch, compressionType)
     replaceMarkers(outcomes.lostBefore(batch))
+    // The source begins a new segment here, so the copy rolls too, at the same base offset if it
+    // can.
     if (segment !== undefined && segment !== name && keepsSegments) {
       gathered.write()
       const base = offsetOfFileName(name) ?? 0n
@@ -190,6 +194,8 @@ export async function copyPartition(
     replaceMarkers(outcomes.lostBefore({ baseOffset: next }))
     for (const doubt of outcomes.doubts)
       if (doubt.firstOffset < next) onNote(doubtText(doubt, partitionDir.displayPath))
+    // The source ends with an empty segment beyond its last batch. The copy gets one too, and so
+    // has the same log end offset.
     if (end > log.logEndOffset) log.roll(end)
     assignEpochs(log.logEndOffset)
     log.flush()

@@ -180,6 +180,8 @@ function offsetOf(
   { lag: shareLag, ...position }: GroupPartitionPosition,
   end: ListedOffsets | KafkatsError | undefined,
 ): GroupOffset {
+  // A function returns the partition's offsets. With an error or without the partition, they are
+  // unknown.
   const at = typeof end === 'function' ? end : undefined
   const { offset } = position
   const logEndOffset = at?.(HIGH_WATERMARK).offset ?? null

@@ -33,7 +33,7 @@ export interface DescribedBroker extends SizedBroker {
 }
 
 /**
- * Sends DescribeLogDirs to each broker at most once. A failure is not retried, and becomes an
+ * Sends DescribeLogDirs to each broker at most once. A failure is not retried, and becomes a
  * `MeasuringObstacle` in the result, which is the reason why sizes are missing.
  */
 export class LogDirSizes {

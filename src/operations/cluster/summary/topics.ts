@@ -113,6 +113,8 @@ export function topicsOfCluster(
     for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of chosenTopics) {
       const known = partitions.flatMap(({ partitionIndex: partition }) => {
         const at = listed.get(nameOfPartition({ topic, partition }))
+        // A partition's result is a function that returns its offsets, or an error, which is
+        // reported below.
         if (typeof at !== 'function') return []
         return { at, partition: new ClusterPartition(cluster, topic, partition, leaders) }
       })

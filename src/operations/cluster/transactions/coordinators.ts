@@ -103,6 +103,8 @@ async function listProducers(
     const listed = new Set(listing.items.map(({ producerId }) => producerId))
     if (listing.failure !== undefined || producerIds.every((id) => listed.has(id)))
       return { listing }
+    // A producer is in no broker's list. The listing is repeated between probes, which show whether
+    // it can have left one out.
     const partitionCount = partitionCountOf(cluster, topic)
     return { listing: await provenComplete(cluster, { brokers, partitionCount }, list) }
   } catch (error) {
