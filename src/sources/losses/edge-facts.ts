@@ -85,6 +85,8 @@ export function findLaterEnd(
   const isCommitted = !cleanShutdown && committed > end
   const closedAt = highest(end, snapshot, byBoth)
   const wasClosedHere = closedAt === end && snapshot === end && (end > segment || cleanShutdown)
+  // The log was closed exactly at its end, and neither damage nor a later high watermark
+  // contradicts that.
   if (wasClosedHere && !isDamaged && !isCommitted) return undefined
   const findIndexed = (): bigint | undefined => expected.indexedBeyond(lostBase ?? segment, end)
   // An index that cannot be read fails the answer only if another file suggests that the log was longer.
@@ -92,6 +94,8 @@ export function findLaterEnd(
   const indexed = isInDoubt ? findIndexed() : bestEffort(findIndexed)
   const hasLaterData = isDamaged || indexed !== undefined
   const epochStart = isDamaged ? expected.epochs.at(-1)?.startOffset : undefined
+  // A single checkpoint may be wrong, so it counts only beside other data or as the high watermark
+  // of a log that was not closed.
   const to = highest(closedAt, indexed, epochStart, hasLaterData || isCommitted ? byOne : undefined)
   if (to <= end) return undefined
   return {

@@ -45,9 +45,13 @@ type Nearby = Pick<GapFacts, 'isNearRewritten' | 'otherGapCount'>
 export class GapEvidence {
   readonly #expected: ExpectedLog
   readonly #lastRewritten: bigint
+  /** The backups of `kafkats erase`, newest first. They are read on first use. */
   #erasures: readonly Backup[] | undefined
+  /** The offset beyond which the cleaner cannot have got, or -1 before the first search for it. */
   #cleanerLimit = -1n
+  /** The cached base offset of the last rewritten segment, or -1 if there is none. */
   #lastCleaned: bigint | undefined
+  /** The cached result of {@link #lastEmptied}. */
   #emptied: bigint | undefined
 
   /**
@@ -113,6 +117,10 @@ export class GapEvidence {
     return bases[countUpTo(bases, offset) - 1] ?? -1n
   }
 
+  /**
+   * Returns the facts about a gap that the files show. The caller adds those that need the
+   * metadata, and `mayBeInPass`.
+   */
   factsOf(
     gap: OffsetSpan,
   ): Omit<GapFacts, 'policy' | 'isOnlyReplica' | 'wasLeader' | 'isInReplica' | 'mayBeInPass'> {
@@ -191,6 +199,7 @@ export class GapEvidence {
     if (cleanerLogs.swapped.some((each) => each >= base)) return true
     if (cleanerLogs.deleted.some(isReplaced)) return true
     if (facts.lacksCheckpointFile && logDirState !== undefined) return false
+    // The cleaner has emptied a later segment, so it has been here before.
     if (this.#lastEmptied() >= to) return true
     return facts.wasLeader && this.isCleanedAt(to) && this.#mayHaveReached(from)
   }
@@ -221,6 +230,8 @@ export class GapEvidence {
       return false
     const done = [...swapped, ...deleted.filter(isReplaced)]
     const hasMerged = deleted.some((each) => each > base && each < gap.to)
+    // The cleaner has replaced the segment before the gap by a smaller one, or has merged the
+    // segments of the gap into it.
     if (done.includes(base) && previousSizeOf(base) > sizeOf(base)) return true
     if (hasMerged && (swapped.includes(base) || deleted.includes(base))) return true
     // The cleaner processes the segments in order, and the files that it has replaced are deleted
@@ -281,6 +292,11 @@ export class GapEvidence {
     return this.#cleanerLimit >= offset
   }
 
+  /**
+   * Classifies the segment that begins at the start of a gap: an accepted gap's `mark`, `rolled` if
+   * it has a producer snapshot, and otherwise `bare`. It is `none` if no segment begins there and
+   * the previous one does not end in an added marker.
+   */
   #emptySegmentAt(base: bigint): GapFacts['emptySegment'] {
     const { fs, dir, snapshots } = this.#expected
     const before = this.segmentOf(base)
@@ -289,6 +305,11 @@ export class GapEvidence {
     return snapshots[countUpTo(snapshots, base) - 1] === base ? 'rolled' : 'bare'
   }
 
+  /**
+   * Says whether the cleaner's checkpoint lies `before`, `in` or `after` a gap, or `none` if the
+   * partition has none. It is `in` the gap only if a producer snapshot shows that a segment began
+   * at it.
+   */
   #checkpointAt({ from, to }: OffsetSpan): GapFacts['checkpoint'] {
     const { cleanedTo, compactedBelow, snapshots } = this.#expected
     if (compactedBelow >= to) return 'after'
@@ -297,8 +318,9 @@ export class GapEvidence {
   }
 
   /**
-   * Classifies the last producer snapshot inside a gap. A snapshot at the base offset of an
-   * existing segment says nothing about a missing one.
+   * Classifies the last producer snapshot inside a gap: `naming` shows that this replica has had
+   * some of the offsets, and `at-start` only that the log was rolled or closed where the gap
+   * begins. A snapshot at the base offset of an existing segment says nothing about a missing one.
    */
   #snapshotIn({ from, to }: OffsetSpan): GapFacts['snapshot'] {
     const { snapshots, cleanedTo } = this.#expected

@@ -134,6 +134,10 @@ export function findUnserved(
   }
 }
 
+/**
+ * Returns the absences of one log that loading it would hide, by reusing their offsets or removing
+ * their proof.
+ */
 function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly Absence[] {
   if (missing.expected.bases.length === 0) return reportedPart(missing.atEnd(0n))
   if (isThorough || losesProof(missing)) return missing.within()

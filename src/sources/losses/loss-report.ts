@@ -145,6 +145,7 @@ function emptiedWithoutMetadata(logDir: LogDirPath, isWanted: TopicPartitionFilt
     })
 }
 
+/** Whether every named node has a log for each wanted replica that the metadata assigns to it. */
 function hasAllReplicas(
   { logDirs, layout }: ClusterPaths,
   isWanted: TopicPartitionFilter,

@@ -210,6 +210,8 @@ function stillLost<T extends { readonly path: PartitionPath }>(
       partitionPath(fs, join(other, name), name, now).hasLog
     if (logDirs.some((other) => hasLogIn(other.dir))) return false
     const [before, after] = [node, now].map((each) => each.topic(topic))
+    // The partition is not lost if its topic was deleted or created again meanwhile, or if it was
+    // reassigned to other nodes.
     const isPlaced = after?.partitions.get(partition)?.replicas.includes(now.nodeId ?? -1) === true
     if (
       before !== undefined &&
@@ -249,6 +251,10 @@ export function findGonePartition(path: string, fs: FileSystem): PartitionPath |
   return checkpointedEnd(found) > 0n ? found : undefined
 }
 
+/**
+ * Returns the loss of the replica at `path`. Returns undefined unless the checkpoints show that it
+ * had records, and the metadata still assigns it to the node.
+ */
 function lossAt(
   path: PartitionPath,
   node: NodeLayout,

@@ -126,6 +126,8 @@ export class OmittedOffsets extends MissingOffsets {
     const { fs, dir } = this.#partition
     const runs: { from: bigint; to: bigint }[] = []
     const walk = (): void => {
+      // `isLater` says whether the last batch with records lies at or beyond the end of the range
+      // in time.
       let isLater = false
       const options = { read: 'headers', startOffset: from } as const
       for (const event of new PartitionWalk(readOnlyContext(fs, dir), options)) {

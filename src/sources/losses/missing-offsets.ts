@@ -1,7 +1,26 @@
 /**
  * Finds the offsets that a log lacks before its first segment, between its segments and after its
  * last batch, and decides whether they are lost. It compares the segments with the expected log,
- * which is the log as its side files describe it (sources/locate/partition/expected-log.ts).
+ * which is the log as its side files describe it (sources/locate/partition/expected-log.ts). Each
+ * result is an `Absence`: a range of offsets, its `fate`, and the `evidence` that decided the fate.
+ *
+ * Most gaps are the work of the log cleaner. A pass is one run of the cleaner over a partition,
+ * which moves the cleaner's checkpoint only when it ends. These names say how far the cleaner has
+ * got:
+ *
+ * - `cleanedTo` is the partition's offset in `cleaner-offset-checkpoint`, and `isCleanedByNow`
+ *   reads that file again.
+ * - `compactedBelow` is the same offset, or a higher one that kafkats has recorded in the partition
+ *   directory.
+ * - `isCleanedAt` also accepts a rewritten segment as proof, which is a segment from within which
+ *   records were removed.
+ * - `mayBeInPass` means that an unfinished pass may have left a gap, and `hasCleanerPassed` that
+ *   the files show the cleaner to be beyond the gap.
+ * - `isInFirstPass` asks the same about a topic that no known config or checkpoint shows to be
+ *   compacted, but that a broker's default may compact.
+ *
+ * Two other names concern the policy. `isCompacted` is this class's answer about the topic, and
+ * `isCleaned` is a program's claim that it compacts the log.
  */
 import { resolve } from 'node:path'
 import { firstAbove, positionAmong } from '../../base/collections/binary-search.ts'
@@ -50,9 +69,11 @@ export type SegmentEnds = ReadonlyMap<bigint, bigint>
 
 /**
  * Decides whether offsets that no segment has are `lost`, `removed` on purpose, or of `unknown`
- * fate. No other code makes this decision. This class gathers the facts, and
- * storage/segments/loss-rules.ts judges them. A gap inside a segment is never a loss, because no
- * fault takes whole batches out of a file, and `erase` leaves no other gaps.
+ * fate. No other code makes this decision. The general rules are `judgeStart`, `judgeGap` and
+ * `judgeEnd` in storage/segments/loss-rules.ts. This class gathers their facts, and itself decides
+ * the cases that they do not know: offsets below the log start, a repair's backup, and segments
+ * that the user has picked. A gap inside a segment is never a loss, because no fault takes whole
+ * batches out of a file, and `erase` leaves no other gaps.
  *
  * A broker may be writing unnoticed, so the files are read a second time before an apparent loss is
  * confirmed.
@@ -62,6 +83,10 @@ export class MissingOffsets {
   readonly #options: MissingOffsetsOptions
   readonly #expected: ExpectedLog
   readonly #evidence: GapEvidence
+  /**
+   * The cached cleanup policy according to all named nodes, on which a topic that was once
+   * compacted still counts as compacted. Gaps are judged by it.
+   */
   #knownPolicy: GapFacts['policy'] | undefined
   #hasGzipped: boolean | undefined
   /**
@@ -69,8 +94,17 @@ export class MissingOffsets {
    * modification time before that listing.
    */
   #relisted: { readonly mtimeMs: number | undefined; readonly evidence: GapEvidence } | undefined
+  /**
+   * The cached cleanup policy according to the present configs and the cleaner's checkpoint of this
+   * replica's node alone. Only {@link compactionAt} uses it.
+   */
   #ownPolicy: GapFacts['policy'] | undefined
 
+  /**
+   * The first argument is the log. Its `keptStartOffset` raises the log start offset, as when other
+   * replicas show a deletion of records. Its `isChosen` means that the user has picked individual
+   * segment files, so that a gap may be a file that was left out.
+   */
   constructor(
     { fs, dir, node, keptStartOffset, isCleaned, isChosen }: PartitionDir,
     options: MissingOffsetsOptions = {},
@@ -84,6 +118,8 @@ export class MissingOffsets {
       isChosen,
     })
     this.#options = options
+    // With `last-read`, the first look uses the checkpoints and the listing that are already
+    // cached. Every later `ExpectedLog` in this class reads the disk again.
     this.#expected = new ExpectedLog(this.#log, 'last-read')
     this.#evidence = new GapEvidence(this.#expected, options.lastRewritten)
   }
@@ -132,6 +168,7 @@ export class MissingOffsets {
     const log = this.#log
     const { config } = this.#options
     const found =
+      // An earlier start counts only if a fresh listing shows it too.
       findEarlierStart(log, this.#expected, config) &&
       findEarlierStart(log, new ExpectedLog(log), config)
     if (found === undefined || this.#isPart) return undefined
@@ -146,16 +183,23 @@ export class MissingOffsets {
    */
   between(gap: OffsetSpan, isInReplica = false): Absence | undefined {
     const { to } = gap
+    // A repair's backup has only the files that the repair changed, so its gaps are no losses.
     if (gap.from >= to || isRepairBackup(this.#log)) return undefined
     const where = 'between'
     const from = highest(gap.from, this.#localStart)
+    // The whole gap lies below the local log start, where records are removed on purpose.
     if (from >= to) return { from: gap.from, to, where, fate: 'removed', evidence: 'log-start' }
     const files = this.#evidence.factsOf(gap)
     // The metadata log may be large, so the replicas are looked up in it only if they can affect
-    // the verdict.
+    // the verdict. They cannot if the cleaner's checkpoint is `after` the gap, that is, at or
+    // beyond its end.
     const isOnly = files.checkpoint !== 'after' && isOnlyReplica(this.#log)
     const wasLeader = isOnly && wasLeaderAt(this.#log, this.#expected.epochs, from)
     const policy = this.#policy
+    // An unfinished pass may have left the gap in two ways: the gap is a segment that the cleaner
+    // has emptied, or it contains a producer snapshot, which would otherwise suggest a lost
+    // segment, and the cleaner is already beyond it. Neither applies to a topic whose present
+    // configs have turned compaction off.
     const mayBeInPass =
       policy !== 'delete' &&
       ((policy === 'compacted' && this.#evidence.mayBeInPass(gap, files)) ||
@@ -163,13 +207,23 @@ export class MissingOffsets {
           this.#evidence.hasCleanerPassed(gap, { ...files, wasLeader }))) &&
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
+    // A topic that appears to use only `delete` may be in its first pass. Looking for that may list
+    // the directory again, so a preliminary verdict first checks that the gap would otherwise be
+    // lost.
     const isInFirstPass = (): boolean =>
       policy === 'delete' && judgeGap(facts).fate === 'lost' && this.#isInFirstPass(gap)
+    // This is the verdict that is returned, unless one of the two cases below replaces it.
     const verdict = judgeGap({ ...facts, mayBeInPass: mayBeInPass || isInFirstPass() })
+    // These verdicts are final: the gap is explained, or an index names its offsets, which the
+    // cleaner never leaves behind.
     if (verdict.fate === 'removed' || facts.isIndexed)
       return this.#withGzipped({ from, to, where, ...verdict })
+    // A running cleaner has moved its checkpoint past the gap since the first look, so the gap is
+    // judged again with that checkpoint.
     if (this.#expected.isCleanedByNow(to))
       return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
+    // Between files that the user has picked, the offsets may be in a file that was left out. The
+    // evidence `chosen` says so.
     if (this.#log.isChosen === true) return { from, to, where, fate: 'unknown', evidence: 'chosen' }
     return this.#withGzipped({ from, to, where, ...verdict })
   }
@@ -181,13 +235,20 @@ export class MissingOffsets {
    */
   atEnd(logEndOffset = this.#readEnd(), isDamaged = false): Absence | undefined {
     if (logEndOffset === undefined) return undefined
+    // The cached side files rule out most logs. Only an apparent loss is checked again on the disk.
     if (this.#endOf(this.#expected, logEndOffset, isDamaged) === undefined) return undefined
     const expected = new ExpectedLog(this.#log)
     if (isLogInUse(expected.fs, expected.dir, expected.logDirState?.logDir)) return undefined
     const last = expected.bases.at(-1)
+    // The end of the last segment is read again below, unless the caller has found damage there or
+    // no segment is left.
     if (isDamaged || last === undefined) return this.#endOf(expected, logEndOffset, true)
     const end =
+      // `segmentEndOf` gives up at damage after the last index entry. `wholeEndOf` still finds the
+      // end if the file ends in a whole batch.
       segmentEndOf(expected.fs, expected.dir, last) ?? wholeEndOf(expected.fs, expected.dir, last)
+    // Nothing is proven if the end cannot be found, or if the log has grown since the caller
+    // looked.
     if (end === undefined || end.nextOffset > logEndOffset) return undefined
     return this.#endOf(expected, logEndOffset, !end.isClean)
   }
@@ -250,7 +311,10 @@ export class MissingOffsets {
     if (policy === 'delete') return undefined
     // A follower copies the gaps of its leader, whatever its own cleaner has done.
     if (lastRewritten >= to) return 'certain'
+    // This replica has a cleaner checkpoint, and the range lies above it.
     if (cleanedTo !== undefined) return undefined
+    // Without a checkpoint, compaction is possible if the topic is compacted, if the range begins
+    // at a segment's base offset and no index names it, or if any segment was rewritten.
     const mayBe =
       policy === 'compacted' ||
       (evidence.segmentOf(from) === from && !evidence.isIndexed({ from, to })) ||
@@ -275,6 +339,10 @@ export class MissingOffsets {
     return this.#log.isChosen === true || isRepairBackup(this.#log)
   }
 
+  /**
+   * The cleanup policy by which gaps are judged. An entry in the cleaner's checkpoint proves
+   * compaction, whatever the configs say.
+   */
   get #policy(): GapFacts['policy'] {
     if (this.#expected.cleanedTo !== undefined) return 'compacted'
     return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
@@ -302,6 +370,10 @@ export class MissingOffsets {
     return last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
   }
 
+  /**
+   * Judges the offsets from `end` on that the side files of `expected` still name. Returns
+   * undefined if there are none, or if the directory is only a part of a log.
+   */
   #endOf(expected: ExpectedLog, end: bigint, hasBadBytes: boolean): Absence | undefined {
     const found = findLaterEnd(this.#log, expected, end, hasBadBytes)
     const from = highest(end, this.#localStart)

@@ -67,9 +67,11 @@ export class WriterLosses {
   /**
    * Returns the lost offsets whose proof opening the log would remove, and which therefore need
    * consent.
+   *
    * @param tried the result of a trial, which is a recovery of the log in memory
-   * (storage/opening/trial.ts)
-   * @param isAsked selects the absences to include
+   * (storage/opening/trial.ts). Its `cuts` are the truncations of that recovery, and `records`
+   * counts the valid records that they remove.
+   * @param isIncluded selects the absences to include
    */
   needingConsent(
     tried: TriedLog | undefined,

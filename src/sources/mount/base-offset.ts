@@ -61,6 +61,8 @@ export function findBaseOffset(name: string, parts: SegmentParts): BaseOffset | 
   if (first === undefined) return byName
   const offset = lowest(first.baseOffset, second?.baseOffset)
   const implied = impliedBases(parts).filter((each) => mayBeBase(each, offset))
+  // The number in the name is used if it can be the base offset, unless the indexes confirm that
+  // the segment begins at its first batch instead.
   if (named !== undefined && (named === offset || !implied.includes(offset))) {
     const isInDoubt = second !== undefined && second.baseOffset !== first.lastOffset + 1n
     if (mayBeBase(named, first.baseOffset) || (isInDoubt && mayBeBase(named, second.baseOffset)))

@@ -98,6 +98,9 @@ export class MountedPaths implements SourceMounts {
   readonly #standalone: StandaloneFiles
   readonly #parents = new Map<string, TieredParent>()
   readonly #notes = new Set<string>()
+  /**
+   * The path that the user named for each path that replaces it and stands for only a part of it.
+   */
   readonly #containers = new Map<string, string>()
   #tiered: TieredMount | undefined
 
@@ -317,6 +320,11 @@ export class MountedPaths implements SourceMounts {
     this.#standalone.close()
   }
 
+  /**
+   * Mounts the stores and standalone files of all paths. Without `--remote`, a path may then be a
+   * bucket of tiered storage or a directory of renamed segments. With it, the bucket is joined to
+   * the partitions.
+   */
   async #mount(named: readonly string[]): Promise<void> {
     const { remote } = this.#options
     const paths: string[] = []
@@ -406,6 +414,10 @@ export class MountedPaths implements SourceMounts {
     )
   }
 
+  /**
+   * Registers the bucket's segments for the partitions in `paths`. For each log directory, the
+   * wanted partitions are a set of names, or `all` if it was named as a whole.
+   */
   #join(paths: readonly string[], bucket: Bucket): void {
     const { fs } = this.#stores
     const { topics, readsLittle: mayGuess } = this.#options

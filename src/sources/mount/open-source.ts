@@ -55,6 +55,7 @@ export class OpenedSource extends Source {
    */
   readonly inputPaths: readonly string[]
   override readonly remoteFlags: readonly string[]
+  /** The files that {@link noteCause} has already examined. */
   readonly #explained = new Set<string>()
 
   constructor(

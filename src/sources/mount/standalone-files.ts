@@ -275,6 +275,8 @@ export class StandaloneFiles {
     })
     const named = offsetInName(own.name)
     let log = found.get('.log')
+    // The base offset comes from the name of the named file or, if that has no number, from the
+    // name of its `.log`.
     const numbered = named === undefined ? (log ?? own) : own
     let base = findBaseOffset(numbered.name, partsOf(log))
     // A `.log` file that matches neither the name of the index nor its entries belongs to another

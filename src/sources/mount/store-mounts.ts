@@ -236,6 +236,8 @@ export class StoreMounts {
    * path into the archive names a partition, the segments of other partitions are not needed.
    */
   #neededOf(root: string): (key: string) => boolean {
+    // Each path into the archive gives the partition directory that it names, or undefined if it
+    // names none and so needs all segments.
     const named = this.#options.paths
       .map((path) => relative(root, resolve(path)).split(sep))
       .filter(([first]) => first !== '..')

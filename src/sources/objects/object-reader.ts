@@ -43,7 +43,7 @@ export class ObjectReader implements Bytes {
   readonly #ranges = new Set<Range>()
   /**
    * The current run of consecutive requests: the positions that it covers, and the size of its
-   * window.
+   * window. `end` is -1 before the first request.
    */
   #run = { start: 0, end: -1, windowBytes: BLOCK_BYTES }
 
@@ -78,6 +78,10 @@ export class ObjectReader implements Bytes {
     return undefined
   }
 
+  /**
+   * Requests the bytes at a position that no range covers. The request continues the current run if
+   * it adjoins it, and otherwise starts a new one.
+   */
   #requestFor(position: number, end: number): Range {
     const ends = [...this.#ranges].map(({ start, size }) => start + size)
     const block = position - (position % BLOCK_BYTES)
@@ -87,6 +91,10 @@ export class ObjectReader implements Bytes {
     return this.#continueRun(Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES)
   }
 
+  /**
+   * Keeps a sequential reader `WINDOWS_AHEAD` windows ahead of a range, and continues in the next
+   * object at the end of this one.
+   */
   #readAhead({ start, size }: Range): void {
     const run = this.#run
     if (run.windowBytes < STREAMING_FROM_BYTES || start < run.start || start >= run.end) return

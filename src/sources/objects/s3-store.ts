@@ -66,6 +66,7 @@ export class S3Store implements ObjectStore {
   /** The requests that have no response yet, keyed by id. */
   readonly #calls = new Map<number, Call>()
   #lastId = 0
+  /** The failure with which all requests end once the worker has ended. */
   #death: S3Outcome | undefined
 
   private constructor(bucket: string, options: S3StoreOptions) {

@@ -47,6 +47,8 @@ export class StoreMount extends ReadOnlyMount {
     const key = this.keyOf(path)
     if (key === undefined) return 'below'
     const { dir, name: addNamed } = splitKey(key)
+    // The root, a named directory and its ancestors exist without a listing of their parent, which
+    // the credentials may not allow.
     const isKnown = key === '' || [...this.#named].some((named) => isWithin(named, key))
     if (isKnown || this.#list(dir).directories.has(addNamed)) {
       return { kind: 'directory', names: () => namesOf(this.#list(key)) }

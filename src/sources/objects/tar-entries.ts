@@ -183,6 +183,7 @@ function gnuSparse(header: Buffer, blocks: Blocks): Sparse {
     for (let at = mapPosition; at < end && block[at] !== 0; at += NUMBER_BYTES) {
       numbers.push(octal(block, at))
     }
+    // The byte after the map says whether another block continues it.
     if (block[end] === 0) break
   }
   return { size: octal(header, REAL_SIZE_POSITION), extents: extentsOf(numbers) }

@@ -58,6 +58,7 @@ export type LoadTrial =
       readonly logEndOffset: bigint
       /** The valid records that loading would remove. */
       readonly lost: TriedLog
+      /** The records that a wrong time index would make retention delete too early. */
       readonly early: EarlyDeletion | undefined
       /** Whether loading would truncate, split, rename or remove a `.log` file. */
       readonly changesLogs: boolean
@@ -119,6 +120,7 @@ function load(
       // A broker ignores the partition locks of kafkats, and this lock is taken only in memory.
       lock: { isAlive: () => false },
     })
+    // A metadata log that ends before its newest KRaft snapshot starts again at that snapshot.
     const snapshotEnd = snapshotCoveredOffset(fs, path) ?? 0n
     const logStartOffset = log.logEndOffset < snapshotEnd ? snapshotEnd : log.logStartOffset
     const logEndOffset = log.logEndOffset < snapshotEnd ? snapshotEnd : log.logEndOffset

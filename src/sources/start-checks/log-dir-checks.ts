@@ -1,3 +1,11 @@
+/**
+ * Checks what would keep a broker from starting on a log directory, apart from the contents of its
+ * partitions: `meta.properties`, the files of the KRaft quorum, and duplicate partitions. It also
+ * words the hints on these problems. `verify` itself reports a directory that is not named like a
+ * partition, and a malformed line, count or version in an offset checkpoint.
+ *
+ * Kafka: LocalLog.parseTopicPartitionName, CheckpointFile.read
+ */
 import { basename, dirname, join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { formatUuid, isReservedUuid, parseUuid } from '../../base/bytes/uuid.ts'
@@ -39,14 +47,6 @@ import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { partitionDirsIn } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
 
-/**
- * Checks what would keep a broker from starting on a log directory, apart from the contents of its
- * partitions: `meta.properties`, the files of the KRaft quorum, and duplicate partitions. It also
- * words the hints on these problems. `verify` itself reports a directory that is not named like a
- * partition, and a malformed line, count or version in an offset checkpoint.
- *
- * Kafka: LocalLog.parseTopicPartitionName, CheckpointFile.read
- */
 
 /**
  * Returns the reason why a broker would not start with a `meta.properties` that can be parsed, or
@@ -165,6 +165,7 @@ function checkUntilFailedRead(
   reporter: FindingReporter,
 ): void {
   const { dir } = logDir
+  // A broker in ZooKeeper mode reads none of these files.
   if (logDir.metadata === undefined && usesZooKeeper(fs, dir)) return
   const metadata = join(dir, METADATA_DIR_NAME)
   const quorumState = join(metadata, QUORUM_STATE_NAME)
@@ -215,7 +216,10 @@ export function checkDuplicatePartitions(
       continue
     const { topic, partition, suffix = '' } = parsedName
     const name = `${topic}-${partition}`
-    // A future replica is in another log directory until it takes the place of the current one.
+    // Two directories conflict if they share a key. A node may have one current replica
+    // (`orders-0`) and one future replica (`orders-0-future`) of a partition, but each log
+    // directory may have only one of the two (`orders-0 in DIR`), because a future replica is in
+    // another log directory until it takes the place of the current one.
     const keys =
       suffix === ''
         ? [name, `${name} in ${dirname(path)}`]
@@ -258,7 +262,7 @@ export function sharedIdHint(
     : `one of them is a copy: ${adoptNodeCommand(fs, logDirs)} makes a log directory in which each has an id of its own`
 }
 
-/** Whether recovery would remove valid records of a partition. */
+/** Whether recovery would remove valid records of a partition, as a load in memory shows. */
 function losesRecords(fs: FileSystem, dir: string): boolean {
   const offsetIn = (checkpoint: string): bigint | undefined =>
     readLogDirCheckpoint(fs, dirname(dir), checkpoint).get(checkpointedName(basename(dir)))
@@ -267,5 +271,7 @@ function losesRecords(fs: FileSystem, dir: string): boolean {
     recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),
     logStartOffset: offsetIn(LOG_START_OFFSET_CHECKPOINT_NAME),
   })
+  // A load that is refused or gives no result has no count of removed records, so it proves no loss
+  // and the answer is false.
   return trial?.refusal === undefined && (trial?.lost.records ?? 0) > 0
 }

@@ -59,7 +59,7 @@ export interface LoadedMetadata {
   readonly gap: MetadataGap | undefined
   /**
    * The reason why not all records of the newest snapshot and the log were applied, if they were
-   * not. A broker would fail too, unless this is `newer.unknown`.
+   * not. A broker would fail too, unless this is `newer.firstUnknown`.
    */
   readonly failure: KafkatsError | undefined
   /**

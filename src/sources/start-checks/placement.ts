@@ -132,6 +132,8 @@ export function checkPlacement(
   if (first === undefined || (loaded.nodeId === undefined && loaded.metadataDir !== undefined))
     return
   const { failure, newer } = (loaded.metadataDir && logs(loaded.metadataDir)) || {}
+  // A failure is harmless if it is only a record of a newer Kafka that cannot have changed the
+  // partitions.
   const isHarmless = failure === newer?.firstUnknown && newer?.mayLackPartitions !== true
   const isLoaded = loaded.metadataDir !== undefined && (failure === undefined || isHarmless)
   // The readable part of a damaged metadata log may be outdated, so it is not used.

@@ -131,6 +131,10 @@ function reportFalseNames(
   }
 }
 
+/**
+ * Returns the cures that replace `recover` and `reindex` where the result of a recovery in memory
+ * shows that they would fail, lose records or not suffice.
+ */
 function cureOverridesOf(
   fs: FileSystem,
   dir: string,

@@ -60,6 +60,8 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
     if (batch.maxTimestamp > largest.timestamp)
       largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
   }
+  // As in a closed segment, the time index must end with the largest timestamp, so this entry is
+  // appended if it lacks that.
   const closing = zeroedBuffer(TIME_INDEX_ENTRY_BYTES)
   closing.writeInt32BE(
     Number(largest.offset - baseOffset),

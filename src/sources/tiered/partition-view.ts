@@ -1,7 +1,14 @@
 /**
  * Presents the remote segments of a tiered partition as the files of an ordinary partition
  * directory, so that all readers work on them unchanged. The segments are those of the partition's
- * chain, which is the sequence of remote segments that makes up its log (sources/tiered/segment-chain.ts).
+ * chain, which is the sequence of remote segments that makes up its log
+ * (sources/tiered/segment-chain.ts). A link is one element of the chain: a range of offsets with
+ * the segment that has them, or without one if the range is a gap.
+ *
+ * A damaged object throws CorruptObjectError, unless the context has an `onDamage` callback so that
+ * reading continues. The callback then receives the error, a range that cannot be read is filled
+ * with zeros (`readOrFillZeros`), and a file that cannot be opened appears empty. `resultOrDamage`
+ * returns that error instead of throwing it.
  */
 import { CorruptObjectError } from '../../base/errors.ts'
 import {
@@ -117,10 +124,15 @@ export class PartitionView {
     })
   }
 
+  /** Returns the virtual files of one link of the chain. */
   #linkFiles(link: Link<PlacedSegment>): NamedFile[] {
     const { segment, endOffset } = link
+    // No segment has these offsets, so a stand-in `.log` reports the gap when it is read.
     if (segment === undefined) return [[logFileName(link.baseOffset), this.#gapFile(link)]]
     const { remote, facts } = segment
+    // The segment extends beyond its link, because it overlaps the next segment or ends in records
+    // that a leader change has discarded. It appears truncated, and without its producer snapshot,
+    // which describes its real end.
     if (segment.lastOffset >= endOffset) {
       let cut: CutSegment | undefined
       const open = (): CutSegment => (cut ??= cutSegment(remote, endOffset))
@@ -134,6 +146,7 @@ export class PartitionView {
       ]
     }
     const log = {
+      // The segment ends where its link does, so its files appear unchanged.
       ...remoteFile(() => this.#lazyLog(segment), remote),
       maxTimestamp: () => facts.maxTimestamp,
     }
@@ -162,6 +175,11 @@ export class PartitionView {
     }
   }
 
+  /**
+   * Returns the stand-in `.log` for a gap. It fails when it is read or, if reading continues after
+   * damage, when it is opened, so that {@link #emptyIfDamaged} reports the gap and makes the file
+   * empty.
+   */
   #gapFile(gap: Link<PlacedSegment>): RemoteFile {
     const fail = (): never => {
       throw gapError(this.source, gap, this.log)
@@ -188,6 +206,11 @@ export class PartitionView {
     return [name, { ...file, open, size }]
   }
 
+  /**
+   * Returns the virtual files of a link that was guessed from the names of the objects. Opening one
+   * checks the guess. A wrong guess discards the view and throws `SegmentsChanged`, so that the
+   * reader starts again on the real chain.
+   */
   #guessedFiles({ segment, endOffset }: Link<RemoteSegment>, guess: GuessedLog): NamedFile[] {
     if (segment === undefined) return []
     const confirmed = (): RemoteSegment => {

@@ -46,6 +46,10 @@ export interface RemoteLogSource {
   readonly local: LocalLogFacts | undefined
 }
 
+/**
+ * A remote segment whose offsets and leader epochs are known, so that it can take a place in the
+ * chain.
+ */
 export interface PlacedSegment extends ChainCandidate {
   readonly remote: RemoteSegment
   readonly facts: SegmentFacts

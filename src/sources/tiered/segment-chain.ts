@@ -53,6 +53,8 @@ export function chainOf<T extends ChainCandidate>(
     for (let each; (each = waiting[next]) !== undefined && each.baseOffset <= offset; next++)
       begun.push(each)
     begun = begun.filter(({ lastOffset }) => lastOffset >= offset)
+    // Of the segments that contain `offset`, the one whose valid offsets reach furthest is chosen.
+    // If none is valid there, a gap extends to the next segment.
     let segment: T | undefined
     let reach = offset
     for (const each of begun) {

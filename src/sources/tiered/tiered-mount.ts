@@ -81,6 +81,9 @@ export class TieredMount extends ReadOnlyMount {
   }
 }
 
+/**
+ * Whether the remote files are added to a local partition directory, whose own files stay visible.
+ */
 function isJoined(directory: TieredDirectory): boolean {
   return directory instanceof PartitionView && directory.source.local !== undefined
 }

@@ -83,6 +83,8 @@ export function lostStartNote(
     const lost = stored === undefined ? knownEpochs(fs, dir)[0]?.startOffset : stored.logStartOffset
     if (lost === undefined) return undefined
     const start = highest(segmentBases(fs, dir)[0] ?? lost, readStoredStart(fs, dir))
+    // The log starts at or beyond the offset at which it once started, so no deleted record is
+    // visible.
     if (start >= lost || isRepairBackup(log)) return undefined
     let why = isThere ? 'is damaged' : 'is missing'
     if (stored !== undefined)

@@ -30,6 +30,10 @@ interface Entry {
    * Undefined if the whole log is read.
    */
   named: { readonly from: bigint; readonly to: bigint } | undefined
+  /**
+   * Whether reading has not begun (`new`), is in progress (`reading`), or is paused or finished
+   * (`read`).
+   */
   state: 'new' | 'reading' | 'read'
 }
 
@@ -205,6 +209,7 @@ export class PinnedTopics {
 
   #release(entry: Entry): void {
     this.#pinned.delete(entry)
+    // A partition that was pinned only in advance is listed and pinned again later.
     if (entry.state !== 'new') return entry.live.release()
     entry.live.renew()
     entry.topic.waiting.add(entry)

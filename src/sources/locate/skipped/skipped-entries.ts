@@ -103,7 +103,7 @@ export function findSkippedEntries(
 export class SkippedEntrySearch {
   readonly #fs: FileSystem
   readonly #taken: ReadonlySet<string>
-  /** The ancestor directories of the paths in `#taken`. */
+  /** The ancestor directories of the paths in `#readPaths`. */
   readonly #above = new Set<string>()
   readonly #found = new Map<string, SkippedEntry>()
   #nameCount = 0
@@ -162,6 +162,8 @@ export class SkippedEntrySearch {
     if (names === undefined && depth <= 1 && fs.exists(dir)) this.#add(dir, 'unreadable')
     if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
     if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
+    // Each entry of a named directory gets its own allowance of names, which all levels below it
+    // share.
     if (depth === 1) this.#nameCount = 0
     const limit = MAX_NAMES[originOf(fs, dir).isOverNetwork ? 'network' : 'disk']
     const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#nameCount))

@@ -63,6 +63,8 @@ export function findUnreadOffsets({
     isPacked ? 0n : knownEpochs(fs, dir)[0]?.startOffset,
   )
   const last = kind === 'segment' ? ifIntact(() => findLastBase(fs, path)) : undefined
+  // The file's first and last known batches are looked up in the partition. The first one that it
+  // lacks begins the unread offsets.
   const from = [first, last ?? first].find(
     (offset) => offset >= start && ifIntact(() => findBatch(parentPartition, offset)) === undefined,
   )
