@@ -77,6 +77,8 @@ export async function openAppendInput(
   const isWhole = flags.input === 'whole' || isKcatFile
   const areSeveral = paths.length > 1
   const { 'key-separator': separator, delimiter, charset } = flags
+  // Without --input the format is only assumed to be lines, so input that looks like another format
+  // is refused.
   const checksLines = flags.input === undefined && !isWhole
   const checkStart = async (input: Input): Promise<void> => {
     if (checksLines) await refuseOtherThanLines(input, { separator, delimiter, charset })
@@ -85,6 +87,8 @@ export async function openAppendInput(
   const files = await InputFiles.open(paths, { isWhole, checkStart, open: options.open })
   if (isWhole) {
     let needsNullNote = flags['empty-as-null'] === true
+    // This is called for each empty input, and returns whether it still becomes a record. kcat
+    // leaves it out. Otherwise -Z (--empty-as-null) makes it a tombstone, which is noted once.
     const takesEmpty = (name: string): boolean => {
       if (isKcatFile) options.onNote(`${name} is empty, and is left out as by kcat`)
       else if (needsNullNote)
@@ -125,6 +129,8 @@ export async function openAppendInput(
  * @throws InvalidArgumentError if that is so and a flag about lines was given too
  */
 function isFileForKcat(paths: readonly string[], flags: AppendFlags, tools: OtherTools): boolean {
+  // The input is not taken file by file without -P, with either -l or --input, or if it is only
+  // stdin.
   if (!tools.has('-P') || tools.has('-l input') || paths.every(isStdin)) return false
   const given = (['key-separator', 'delimiter', 'charset'] as const).find(
     (name) => flags[name] !== undefined,
@@ -150,6 +156,8 @@ function recordsOf(
   }
   const lines = lineRecords(input, {
     ...reading,
+    // `text` refuses what is not text, `bytes` keeps every byte, and `clean` removes only a byte
+    // order mark and the CR of CR LF.
     form: flags.input === 'text' ? 'text' : flags.input === 'lines' ? 'bytes' : 'clean',
     separator: flags['key-separator'],
     delimiter: flags.delimiter,

@@ -82,6 +82,7 @@ export async function appendRequestOf(
     throughput: flags.throughput,
     partitioning: {
       named,
+      // kcat hashes keys with crc32, so -P prefers that hash unless the topic's keys prove another.
       preferred: tools.has('-P') ? 'crc32' : undefined,
       onPreferred: () => noteOtherHash(tools),
     },

@@ -25,6 +25,7 @@ export function argumentHint(
 ): string | undefined {
   const { words, args } = line
   const [first = '', second = ''] = args
+  // A file followed by something that is no file means that DIR and FILE were swapped.
   const isWriter = id === 'append' || id === 'import'
   if (
     isWriter &&
@@ -34,15 +35,18 @@ export function argumentHint(
     !isFileOnDisk(second)
   )
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
+  // With a cluster, a plain name that is no path was probably meant as a further topic.
   const isReader = id === 'read' || id === 'export'
   if (isReader && line.isOfCluster && /^[\w.-]+$/.test(first) && !existsSync(first))
     return `each topic needs its own flag: --topic ${first}`
+  // The remaining cases concern a positional argument that does not exist as a path.
   const { code, file: missing } = errorToJson(error)
   const isMissing = error instanceof MissingPathError || code === 'ENOENT'
   if (!isMissing || missing === undefined || !args.includes(missing)) return undefined
   const quoted = shellQuoted(missing)
   if (id === 'append')
     return `this argument names a file of records; --value ${quoted} appends the text itself`
+  // If the argument follows a flag that takes no value, it was probably meant as that flag's value.
   const before = words[words.lastIndexOf(missing) - 1] ?? ''
   if (before === '--count' && /^\d+$/.test(missing))
     return `--count takes no number and prints how many records there are; --limit ${missing} prints the first ${missing}`

@@ -30,7 +30,8 @@ type Difference = readonly [
 ]
 
 /**
- * The differences that the flags alone show. `-q` suppresses the notes about differences that are
+ * The differences that the flags alone show. `has('a b')` is true if any one of the listed flags
+ * was typed, and `!has('a b')` if none was. `-q` suppresses the notes about differences that are
  * visible in the output itself.
  */
 const DIFFERENCES: readonly Difference[] = [

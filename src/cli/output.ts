@@ -140,6 +140,7 @@ export class Output {
 
   #add(bytes: Uint8Array): void {
     const needed = this.#length + bytes.length
+    // A new batch takes the spare buffer if there is one, which is then no longer spare.
     let block = this.#block ?? this.#spare ?? unpooledBuffer(Math.max(needed, BLOCK_BYTES))
     if (this.#block === undefined) this.#spare = undefined
     if (needed > block.length) {
@@ -152,6 +153,10 @@ export class Output {
     this.#length = needed
   }
 
+  /**
+   * Counts the bytes that are sent to stdout, and enlarges its pipe once they reach
+   * `LONG_OUTPUT_BYTES`.
+   */
   #countSent(length: number): void {
     if (this.#sentBytes >= LONG_OUTPUT_BYTES || this.#stream !== process.stdout) return
     this.#sentBytes += length

@@ -41,6 +41,7 @@ export function printJobOf(
       (options.selection.filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined,
     isLabelled: format !== 'text' && source.isList,
   }
+  // The format is built once for no partition, only to throw now if the template is invalid.
   partitionFormat(job, { name: '', topic: '', partition: 0 })
   return job
 }
@@ -50,6 +51,8 @@ export function printJobOf(
  * themselves, and a record that does not end its line would be drawn over.
  */
 export function readProgressOf(flags: OutputFlags, { isFiltered }: PrintJob): ProgressOptions {
+  // On a terminal, the line is shown only for a filtered read whose records end their lines.
+  // Otherwise it is shown unless stdout is a pipe, whose reader may print to the same terminal.
   const hasRoom = process.stdout.isTTY
     ? isFiltered && /(\\n|\n)$/.test(flags.template ?? '\n')
     : !isStdoutPiped()

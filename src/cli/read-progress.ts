@@ -47,6 +47,7 @@ export async function startReadProgress(
     return sources.map((source) =>
       watchedSource(source, (event) => {
         if (event.kind === 'batch') doneBytes += event.batch.sizeInBytes
+        // A `passed` event has the size of batches that were skipped, or that a worker has read.
         else if (event.kind === 'passed') doneBytes += event.bytes
         progress.update(doneBytes, size && size * passCount)
         // The spinner catches Ctrl-C in order to show the cursor again, and its handler runs only

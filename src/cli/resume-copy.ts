@@ -25,10 +25,15 @@ export function resumeCommandOf(
   partitioner: string | undefined,
 ): string | undefined {
   const sent = [...reached].map(([source, each]) => ({ ...each, number: source.partition }))
+  // A partition whose `nextOffset` is null has no selected record left.
   const rest = sent.filter(({ nextOffset }) => nextOffset !== null)
   const numbers = new Set(sent.map(({ number }) => number))
+  // Lists such as 0:120,1:98 name partitions by number, so the numbers must be distinct. A log that
+  // is not named like a partition has the number -1.
   const isNumbered = numbers.size === sent.length && !numbers.has(-1)
   if (rest.length === 0 || (!isNumbered && sent.length > 1)) return undefined
+  // This builds the value of a flag for the unfinished partitions: a list of PARTITION:VALUE, or
+  // the plain value for a single log without a number.
   const listOf = (
     valueOf: (each: (typeof sent)[number]) => bigint | number | string | null | undefined,
   ): string =>

@@ -78,6 +78,7 @@ export class Interruption {
 
   readonly #onSignal = (name: StopSignal = 'SIGINT'): void => {
     this.#stop.abort(new InterruptedError(name))
+    // Once the listeners are gone, a second signal ends the process in the default way.
     setTimeout(() => this.#stopListening(), SAME_SIGNAL_MS)
   }
 

@@ -83,6 +83,7 @@ rest. The same command would send everything again.`
   #hasCluster = false
 
   protected override sourceCount({ argv, flags }: CommandLine): number {
+    // Without a cluster, the last argument is the destination and not a source.
     return argv.length - Number(flags['bootstrap-server'] === undefined)
   }
 

@@ -79,6 +79,8 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
   override async run(): Promise<PairResult | ClusterResult> {
     const { argv, flags } = await this.parse(Diff)
     const source = await this.open(argv, flags, { allReplicas: true })
+    // Exactly two logs or log directories are compared as a pair. One path may stand for several,
+    // if it is their parent.
     return flags.cluster || argv.length !== 2 || source.named.length !== 2
       ? this.#compareCluster(source)
       : this.#comparePair(source)

@@ -117,8 +117,11 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
       options,
     )
     const own = topicTargets(source)
+    // These are the earlier copies of the topics that a mirror has set aside.
     const earlier = earlierPartitions(source, selection.offsets.length > 0)
     const targets = [...new Map([...own, ...earlier].map((each) => [each.dir, each])).values()]
+    // The survey finds the selected partitions and replicas that the paths do not hold. `refuse`
+    // then throws, so that an erasure is not silently incomplete.
     survey(source, 'erased', {
       needs: [{ isNeeded: (it) => it.location.kind === 'other-directory' && source.chooses(it) }],
       needsEveryReplica: true,
@@ -128,6 +131,8 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     source.omissions.refuse()
     const onNote = (text: string): void => this.note(text)
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
+    // Retired directories are those that end in -stray, -delete or -future, which may still have
+    // copies of the records.
     const retired = retiredDirsWithoutTarget(source, targets)
     const erasures = await prepareErasures(targets, selection, options, {
       ...reading,
@@ -135,6 +140,8 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     })
     const layout = this.layoutOf(flags)
     const asks = asksFirst(flags)
+    // All partitions are rehearsed first, so that the user sees the whole plan, and a refusal comes
+    // before the first change.
     if (!options.dryRun && (asks || erasures.length > 1)) {
       const plans = erasures.map((it) => this.consequences.addTo(it.erase({ dryRun: true }), it))
       ensureAccepted(plans, options)

@@ -73,6 +73,7 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
   }
 
   protected override sourceCount({ argv, flags }: CommandLine): number {
+    // With --execute the log directories are written to, so they are not mere sources.
     return flags['execute'] === true ? 0 : argv.length
   }
 

@@ -81,6 +81,9 @@ remote.`
       connection === undefined
         ? await this.outcomes(source, {
             inspect: offsetsInspector(source, flags.timestamp),
+            // `isUnread` means that the last segment begins with damage, so that its records were
+            // not counted. Any text marks a fault, for which the inspection is repeated if the
+            // partition has changed.
             faultOf: ({ damage, isUnread }) => damage?.message ?? (isUnread ? 'unread' : undefined),
             absences: absencesFor,
             onFound: ({ isUnread }, { label }) => {
@@ -116,6 +119,7 @@ remote.`
     timestamp: bigint | undefined,
   ): Promise<readonly InspectedPartition<PartitionOffsets>[]> {
     const { offsetsOfCluster } = await import('../operations/cluster/summary/offsets.ts')
+    // Each partition comes with its offsets, or with the error that prevented them.
     const found = await offsetsOfCluster(connection, source, timestamp)
     return found.map(([partition, result]) =>
       result instanceof KafkatsError

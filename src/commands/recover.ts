@@ -133,7 +133,11 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       onLoss: undefined,
       recoveryPoint: flags['recovery-point'],
     }
+    // A plain recovery and --from also take a partition whose directory is lost, to report or to
+    // rebuild it.
     const takesLost = from !== undefined || (isPlain && salvageDir === undefined)
+    // --take-back first rolls back an unfinished append at each path, and the recovery goes on with
+    // the paths for which `rollBackAt` returns true.
     const paths = flags['take-back']
       ? argv.filter((path) => rollBackAt(String(path), options, (text) => this.note(text)))
       : argv
@@ -141,6 +145,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const source = this.sourceOf(paths, { ...flags, takesLost }, options)
     if (salvageDir !== undefined) return this.#salvage(source, salvageDir, options)
     const copies =
+      // `byNameOnly` identifies each path by its name, and never by its contents.
       from && (await this.open(from, flags, { skipsDamage: false, byNameOnly: () => true }))
     if (flags['only-voter'])
       return this.#revive(planRevival(source, copies, options), options, this.layoutOf(flags))
@@ -153,6 +158,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
           : refillEach(source, copies, options, observers),
       from && 'Repair the rest?',
     )
+    // These are the errors that would still keep a broker from starting on a named log directory.
     const errors = Array.from(startErrors(source, results), ([logDir, error]) =>
       this.partitionError(logDir, error),
     )

@@ -80,6 +80,8 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     const onePerLogDir = [...new Map(targets.map((each) => [dirname(each.dir), each])).values()]
     const identity = await identitySources(source, onePerLogDir, ids)
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
+    // An id from the flags is checked against the files of every log directory. Otherwise only
+    // those that lack their identity are checked.
     const findLogDir = isIdGiven
       ? ({ dir }: RepairTarget): string | undefined => logDirOf(diskFileSystem, dir)
       : (target: RepairTarget): string | undefined =>

@@ -89,6 +89,7 @@ log-start-offset-checkpoint.`
     const { args, argv, flags } = await this.parse(Retain)
     const options = this.optionsOf(flags)
     const source = this.sourceOf(argv, flags, options)
+    // The kind `data-root` is a log directory.
     if (argv.length > 1 || source.chosen[0]?.kind === 'data-root')
       return this.#retainAll(source, options, flags)
     return this.repairOne(args.dir, flags, {
@@ -142,8 +143,12 @@ log-start-offset-checkpoint.`
     })
     const asks = asksFirst(flags)
     const isAgreed = options.acceptLoss === true || options.acceptsCut === true
+    // Without a metadata log nothing says which topics are compacted, so that case needs consent by
+    // a flag or by an answer.
     if (!options.dryRun && !isAgreed && !asks) refuseUnknownTopics(planned)
     this.#noteForecast(planned, options)
+    // The due partitions have something to remove. A `spared` one is left untouched, for example
+    // because it is compacted, and has no retention pass.
     const due = dueTargets(planned)
     const passes = planned.flatMap(({ plan }) => ('spared' in plan ? [] : plan))
     if (!options.dryRun && due.length > 0) {

@@ -174,6 +174,7 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     // Once the broker runs, a failed read is an error for the client that asked for it, and does
     // not affect our exit status.
     this.omissions.excuse('unreadable', 'damaged')
+    // The working directory may be left only if no path that the broker uses is relative to it.
     if ([...paths.map(String), ...moreDirs, ...addressFiles].every((path) => isAbsolute(path)))
       process.on('worker', leaveRemovedCwd)
     try {

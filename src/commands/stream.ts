@@ -96,6 +96,8 @@ An incomplete last batch counts as damage unless it is being written.`
       onNote: (text) => this.note(text),
     })
     source.keep(() => plan)
+    // The survey and the search for missing offsets report only what is lacking within the range
+    // that will be sent.
     const endOffset = mirrorStateOf(partition) ? cutOffsetOf(plan) : plan.lastSegment
     survey(source, 'streamed', { range: { startAt: offset, endOffset }, otherwise: '' })
     if (segment === undefined && offset !== 'latest') {

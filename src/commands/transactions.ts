@@ -200,6 +200,8 @@ hang. That hides their records from read_committed consumers, and cannot be undo
   async #overview(source: Source): Promise<[]> {
     const states: { partition: string; result: PartitionTransactionState }[] = []
     let ids: readonly TransactionalId[] = []
+    // The transactional ids are taken only from the first replica of each partition, so that none
+    // is listed twice.
     const otherReplicaDirs = new Set(
       source.replicas().flatMap(({ replicas }) => replicas.slice(1).map(({ path }) => path.dir)),
     )

@@ -6,9 +6,9 @@ import { ReadingCommand } from './reading-command.ts'
 /** The base class of `dump` and `dump-index`, which print files while they read them. */
 export abstract class DumpCommand extends ReadingCommand {
   /**
-   * Prints the parts of a dump in order, and stops if the reader of stdout exits. A part is a text,
-   * a promise to wait for, or an error. The output is flushed before an error is reported, so that
-   * the error appears in its place.
+   * Prints the events of a dump in order, and stops if the reader of stdout exits. An event is a
+   * text, a promise to wait for (`pause`), or an error. The output is flushed before an error is
+   * reported, so that the error appears in its place.
    */
   protected async printDump(pieces: Iterable<DumpEvent>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')

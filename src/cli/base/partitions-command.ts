@@ -1,7 +1,8 @@
 /**
  * The base class of the read-only commands that give one result for each partition: `offsets`,
  * `epochs`, `producers` and `transactions`. A source is a list (`Source.isList`) if the user has
- * named a log directory or several paths, and not just one partition.
+ * named a log directory or several paths, and not just one partition. An absence is a range of
+ * offsets that a log lacks.
  */
 import { Args, type Interfaces } from '@oclif/core'
 import type { Absence } from '../../sources/losses/absence.ts'
@@ -113,6 +114,8 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
     }: Inspection<F>,
   ): Promise<readonly InspectedPartition<R>[]> {
     const outcomes: InspectedPartition<R>[] = []
+    // The survey reports what the named paths do not hold, as an omission or a note
+    // (sources/locate/survey.ts).
     survey(source, 'offsets')
     const all = source.partitions({ joinsFiles: this.joinsFiles })
     const nameOf = rowNamer(
@@ -123,11 +126,16 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
     for (const { path: partition, ...row } of labelled(rows)) {
       const name = { ...row, partition: partition.name }
       try {
+        // The inspection and the search for missing offsets see one listing of the partition's
+        // files. Both are repeated if `faultOf` finds a fault and a broker has changed the files
+        // meanwhile.
         const { found, absent } = await waitOnListing(
           partition,
           async (listed) => {
             const found = await inspect(listed)
             const absent = readOrOmit(source.omissions.add, () =>
+              // `sound` is the log as the inspection's fast path has opened it, whose
+              // `MissingOffsets` can be reused.
               absences(found.sound?.missing ?? new MissingOffsets(listed), found),
             )
             return { found, absent }
@@ -140,6 +148,7 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
         if (damage !== undefined) this.reportError(damage)
         reportAbsences(source.omissions, partition, absent ?? [])
       } catch (error) {
+        // A partition that a broker deletes while a list is being read is left out with a note.
         if (error instanceof PartitionDeletedError && source.isList) this.note(error.message)
         else outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
       }

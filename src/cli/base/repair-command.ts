@@ -70,6 +70,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         backupDir: flags['backup-dir'],
         brokerIsStopped: flags['broker-is-stopped'],
         acceptLoss: flags['accept-loss'],
+        // A cut is recovery's removal of the valid records that follow damage. Unlike
+        // --accept-loss, --yes does not give up lost offsets.
         acceptsCut: flags.yes,
         followLinks: flags['follow-links'],
         // While a repair is being planned, a signal may end the process at once. From the first
@@ -145,6 +147,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     const onFailure: EachObservers['onFailure'] = (error, target) => {
       const file = (error instanceof KafkatsError && error.file) || ''
       const before = failuresByFile.get(file) ?? 0
+      // A file beside the partition's directory belongs to the log directory, so only its errors
+      // are counted and not repeated.
       if (dirname(file) === dirname(target.dir)) failuresByFile.set(file, before + 1)
       if (!this.jsonEnabled() && before === 0) this.reportError(error)
       this.setExitStatus(this.exitStatusOf(error))
@@ -214,8 +218,10 @@ export abstract class PartitionRepairCommand<
     if (!options.dryRun && asksFirst(flags)) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const planText = text(plan, { ...layout, isQuestion: true })
-      // A no needs no handling in this branch. Without consent the repair itself refuses to lose
-      // valid records, and names them.
+      // This branch asks for consent to a loss: valid records that recovery would remove, lost
+      // offsets, or records that a mirror is meant to keep. A no needs no handling here. Without
+      // consent the repair itself refuses to lose valid records, and names them. The other branch
+      // confirms a removal that the user has asked for.
       if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined || plan.takesKeptRecords) {
         const warning = plan.takesKeptRecords ? 'This mirror may have their only copy. ' : ''
         options.acceptLoss = await agrees(`${planText}${warning}Do it?`)
@@ -289,6 +295,7 @@ export abstract class MultiPartitionRepairCommand<
       })
       if (layout.isVerbose === true || !isHealthy(result))
         this.print(repairText(result, { ...layout, isNew: this.printedNotes.isNew }))
+      // `lacking` has the lost offsets that no source of `recover --from` could supply.
       const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
       if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
         const count = plural(++damagedCount, 'partition needs', 'partitions need')
@@ -303,6 +310,7 @@ export abstract class MultiPartitionRepairCommand<
     const results = await this.printFailures((observers) =>
       repairAll({ ...observers, around, consequences }),
     )
+    // A list of results ends with a summary. A single healthy result has not been printed yet.
     if ('length' in results) {
       const done = results.flatMap((result) => ('error' in result ? [] : result))
       this.print(repairSummary(done, results.length - done.length, layout))

@@ -8,6 +8,9 @@ export function bashCompletion(bin: string, commands: readonly CompletedCommand[
   const visible = commands
     .filter(({ hidden }) => hidden !== true)
     .sort((a, b) => (a.id < b.id ? -1 : 1))
+  // A path is a command's id or a prefix of one. The script collects the typed path, and looks it
+  // up in two tables: `cases` has its subcommands and flags, and `values` the choices of the
+  // preceding flag.
   const paths = new Set(visible.flatMap(({ id }) => prefixesOf(id)))
   const known = [...paths].filter((path) => path !== '').map((path) => quote(pathOf(path)))
   const cases = [...paths].map((path) => {

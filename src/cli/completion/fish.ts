@@ -41,6 +41,8 @@ export function fishCompletion(
   for (const command of visible) {
     const words = command.id.split(':')
     const parents = words.slice(0, -1)
+    // The flags of a command that also has subcommands, such as `bench`, must not be offered after
+    // one of those.
     const exact = words.length === 1 && topics.has(command.id)
     const within = quote(`__${bin}_at ${exact ? '--exact ' : ''}${words.join(' ')}`)
     const before = quote([`__${bin}_at --exact`, ...parents].join(' '))
@@ -53,6 +55,7 @@ export function fishCompletion(
       }
     }
   }
+  // A group of subcommands that is no command itself, such as `completion`, still needs an entry.
   for (const topic of topics) {
     if (visible.some(({ id }) => id === topic)) continue
     lines.push(

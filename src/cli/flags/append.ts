@@ -398,6 +398,8 @@ export function appendTargetOf(
   if (cluster !== undefined) return { kind: 'cluster', cluster, paths: args }
   const { topic, partition, 'follow-links': followLinks } = flags
   if (topic !== undefined) refuseTopicInLog(dir, topic)
+  // With --topic the directory is a log directory, and --partition narrows the destination to one
+  // of its partitions. Without --topic, see `acceptsLogDir` above.
   const isLogDir =
     topic === undefined
       ? options.acceptsLogDir && !isPartitionName(dir) && classifyFreelyNamed(dir) !== 'log'

@@ -282,6 +282,7 @@ export function connectionOf(
   const addresses = commaList(bootstrap).map(withoutListener)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
+      // A login before an @ is masked, so that the message shows no password.
       `"${bootstrap.replace(/^([\w.-]+:\/\/)?.*@/s, '$1***@')}" is not the address of a ${flag === 'bootstrap-controller' ? 'controller' : 'broker'}: give --${flag} HOST:PORT`,
     )
   }

@@ -119,6 +119,8 @@ export function recordFilterOf(
       const at = text.indexOf('=')
       const name = wantedText(at === -1 ? text : text.slice(0, at), matching.ignoreCase)
       if (at === -1) return { name, value: undefined }
+      // A header that has a decoder is compared by its decoded text, so --value-encoding does not
+      // apply to it.
       const isDecoded = decoded.some((it) => isWanted(Buffer.from(it), name))
       const encoding = isDecoded ? 'utf8' : encodings.value
       const value = wanted(text.slice(at + 1), encoding, `the value of --header ${text}`)

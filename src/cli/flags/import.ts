@@ -155,6 +155,9 @@ function choiceOf(flags: ImportFlags, target: Destination): PartitionChoice {
   const name = flags['from-partition']
   if (name !== undefined) return { take: 'one', name }
   if (flags.merge) return { take: 'all' }
+  // With `by-first` the first record decides. `one-topic` and `one-partition` take all rows,
+  // provided that they come from one topic or one partition
+  // (operations/import/partition-filter.ts).
   if (newLogOf(target) !== undefined) return { take: 'by-first' }
   if (target.kind === 'log-dir')
     return target.topic === undefined ? { take: 'all' } : { take: 'one-topic', name: target.topic }

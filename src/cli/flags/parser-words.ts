@@ -56,10 +56,14 @@ export function parserWords(
 ): string[] {
   const { flags } = command
   const words: string[] = []
+  // The remaining words are a stack, so that the loop can take a flag's value, and push back the
+  // rest of joined short flags.
   const rest = argv.toReversed()
   for (let word = rest.pop(); word !== undefined; word = rest.pop()) {
     if (word === '--') return [...words, word, ...rest.reverse()]
     const isLong = word.startsWith('--')
+    // `typed` is the flag, and `attached` is what follows it in the same word, as in --key=a or
+    // -Ka.
     const [, typed = '', attached] =
       (isLong ? /^([^=]+)(?:=(.*))?$/s : /^(-[a-z])(?:=?(.+))?$/is).exec(word) ?? []
     // In -K= the "=" is the value, but -o= is a flag whose path is empty.
@@ -69,6 +73,8 @@ export function parserWords(
     const alias = flag === undefined ? findAlias(typed, command) : undefined
     if (alias !== undefined || (typed === '-f' && name === 'template')) onAlias?.(typed)
     const hasValue = flag?.type === 'option' || alias?.hasValue === true
+    // The word stays as it is if it is an argument, an unknown flag, or a long flag with a value
+    // that it does not take.
     if ((flag ?? alias) === undefined || (!hasValue && isLong && attached !== undefined)) {
       words.push(word)
     } else if (!hasValue) {
@@ -76,8 +82,11 @@ export function parserWords(
       // Short flags without a value may be joined, as in -Ceq.
       if (attached !== undefined) rest.push(`-${attached}`)
     } else if (next === undefined) {
+      // The value is missing at the end of the line, which the parser then reports under our flag's
+      // name.
       words.push(alias?.ours === undefined ? word : `--${alias.ours}`)
     } else {
+      // The flag has its value, which is the next word unless it was attached.
       if (attached === undefined) rest.pop()
       const ours = name ?? alias?.ours ?? typed.slice(2)
       for (const value of valuesOf(next, rest, ours, command)) {

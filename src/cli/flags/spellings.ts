@@ -1,5 +1,3 @@
-import { commaList } from '../../base/text/comma-list.ts'
-
 /**
  * The table of flags that people type in place of ours: those of kcat and of Kafka's tools, and
  * obvious guesses. A row is either an alias, which is rewritten into our own flags before parsing
@@ -7,6 +5,8 @@ import { commaList } from '../../base/text/comma-list.ts'
  * (cli/flags/usage-hint.ts). A command's own flag always wins, and otherwise the first matching row
  * applies.
  */
+import { commaList } from '../../base/text/comma-list.ts'
+
 
 /**
  * The parts of a command's definition that decide which rows apply to it: its id, and its flags by
@@ -57,6 +57,10 @@ function means(names: string, scope: string, ...words: string[]): Alias {
   return { names, scope, hasValue: false, words: () => words }
 }
 
+/**
+ * Returns a row that only adds `text` to the error. A scope such as `--offset` does not name the
+ * replacement: it selects the commands that have that flag.
+ */
 function hint(names: string, scope: string, text: string): Hint {
   return { names, scope, hint: text }
 }

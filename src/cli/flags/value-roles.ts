@@ -141,6 +141,8 @@ export function checkValueRoles(
     if (role === undefined || role === 'text') continue
     if (value === '') throw emptyError(name, role)
     const isFile = role === 'input' || role === 'output'
+    // A directory to change must be on the disk, and not in a bucket or an archive. A file is
+    // refused only if it is an s3:// URL.
     if (role === 'directory' || (isFile && parseS3Url(value) !== undefined)) refuseStore(value)
   }
 }
