@@ -64,6 +64,8 @@ export async function allOrNothing(
   if (failure === undefined) return outcome
   rollBack()
   const { totals } = outcome
+  // The totals are an object for one partition directory, and a list for the partitions of a log
+  // directory.
   return { totals: 'records' in totals ? withoutRecords(totals) : [], failure }
 }
 

@@ -47,6 +47,9 @@ export function batchFeed(
     let nextPosition = 0
     try {
       for await (const group of splitter.groups(chunks, groupSize)) {
+        // A follower's new leader epochs are written to the checkpoint for many batches at once
+        // (operations/append/epochs-ahead.ts). This is the index of the first batch of the group
+        // that no such write has covered.
         let writtenAhead = 0
         for (const [index, bytes] of group.entries()) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
@@ -55,6 +58,7 @@ export function batchFeed(
             writtenAhead = writeEpochsAhead(log, group, index)
           const place = { file: input.name, position: nextPosition }
           nextPosition += bytes.length
+          // An error that names no file gets the batch's position in the input.
           appender.appendBatch(bytes, as, (error) =>
             error instanceof KafkatsError && error.file === undefined
               ? Object.assign(error, place)

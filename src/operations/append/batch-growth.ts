@@ -116,6 +116,8 @@ export class BatchGrowth {
     if (this.#options.isLive !== true) return
     const ms = performance.now()
     const isLate = ms - this.#since.ms > FAST_MS
+    // A measurement ends when either its time or its bytes are used up, and the pipe is fast if the
+    // bytes came first.
     if (!isLate && bytes - this.#since.bytes < FAST_BYTES) return
     this.#isFast = !isLate
     this.#since = { ms, bytes }

@@ -59,6 +59,8 @@ export class BatchSplitter {
     chunks: AsyncIterator<Buffer>,
     sizeOfNext: () => GroupSize,
   ): AsyncGenerator<readonly Buffer[], void, void> {
+    // Each turn yields one group. `next` is the pending read of a chunk. If the wait for it times
+    // out, the group ends and the same read begins the next group, which `isNextRequested` records.
     for (let next = chunks.next(); (await next).done !== true;) {
       const { bytes, waitMs } = sizeOfNext()
       const end = this.#position + bytes
@@ -101,6 +103,8 @@ export class BatchSplitter {
       if (this.#length < this.#needed) return
       const begun = Buffer.concat(this.#parts)
       this.#parts = [begun]
+      // If only the bytes up to the size field were complete, the batch's real size is known now,
+      // and the loop goes on to gather the rest.
       this.#needed = this.#checkedSize(begun, 0)
       if (begun.length < this.#needed) continue
       this.#setIncomplete([], 0)

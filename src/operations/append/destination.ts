@@ -1,6 +1,7 @@
 /**
  * Defines the destinations to which `append`, `import` and `copy` can write, and appends to those
- * that are on disk.
+ * that are on disk. A feed is a function that pushes the input's records into the destination
+ * (operations/append/sink.ts).
  */
 import { dirname } from 'node:path'
 import type { ClusterClientOptions } from '../../kafka/client/cluster.ts'
@@ -66,6 +67,8 @@ export async function appendToDisk(
       topic === undefined ? 'as-exported' : { topic, partitions, defaultPartitions, chooser }
     return appendToLogDir(logDir, destination, writing, records)
   }
+  // If the topic has a retention limit, a silent dry run goes first. Only its refusal by retention
+  // is thrown, and any other failure is left to the real append.
   if (rehearsal !== undefined && options.acceptLoss !== true && hasStoredLimit(target)) {
     const quiet = {
       ...options,

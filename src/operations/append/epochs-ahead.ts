@@ -50,6 +50,7 @@ export function writeEpochsAhead(log: Log, batches: readonly Buffer[], start: nu
     }
     endOffset = lastOffset + 1n
   }
+  // A single new epoch is left to the append, which writes the file once for it anyway.
   if (coming.length > 1) log.leaderEpochs.writeAhead(coming)
   return index
 }

@@ -50,6 +50,7 @@ export class GatedSink implements RecordSink {
 
   add(rows: InputRows): void {
     const { table, end } = rows
+    // While earlier rows are buffered, none of these may pass, because they would overtake them.
     const start = this.#buffered.length === 0 ? this.#pass(rows) : rows.start
     if (start === end) return
     const records = Array.from({ length: end - start }, (_, index) => ({
@@ -86,6 +87,7 @@ export class GatedSink implements RecordSink {
     for (const { records, defaultTimestamp } of this.#buffered.splice(0)) {
       for (const { table, start, end } of (this.#filler ??= new TableFiller()).rowsOf(records)) {
         table.defaultTimestamp = defaultTimestamp
+        // Pass as many rows as the gate allows, wait for it, and repeat until none is left.
         for (let row = start; (row = this.#pass({ table, start: row, end })) < end;)
           await this.#gate.wait({ table, start: row, end })
       }

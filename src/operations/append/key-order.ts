@@ -57,8 +57,11 @@ export class KeyOrder {
       const at = this.#keys.find(slot, 0)
       const { words } = this.#keys
       const time = Number(timestamp)
+      // An empty slot means that this is the first row of its key.
       const newest = words[at] === 0 ? time : this.#timeAt(at)
       const earlier = words[at + PARTITION] ?? 0
+      // Within one partition the rows keep their order, so an older row is a conflict only if it
+      // comes from another partition than the key's last row.
       if (time < newest && earlier !== from.partition) {
         const fact = `comes from ${table.partitionOf(row)}, and would hide a newer value of its key from ${partitionDirName(from.topic, earlier)}`
         const place = table.placeOf(row)

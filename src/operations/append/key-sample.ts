@@ -89,6 +89,8 @@ export class KeySample {
    */
   get needsFirstKeys(): boolean {
     const { explaining, proven } = this.#evidenceOf('last', 'murmur2')
+    // A proven hash may be the only one that fits. Without a proof, even one fitting hash needs
+    // more keys.
     return explaining.length > (proven === undefined ? 0 : 1)
   }
 
@@ -125,6 +127,7 @@ export class KeySample {
     if (this.#keys.last.size === 0) return first
     const last = this.#evidenceOf('last', preferred)
     const explaining = last.explaining.filter((name) => first.explaining.includes(name))
+    // If no hash fits both ends, the last records decide, because they show the present producers.
     if (explaining.length === 0) return last
     const { size } = new Set([...this.#keys.last.keys(), ...this.#keys.first.keys()])
     return { explaining, proven: this.#isProof(size) ? explaining[0] : undefined }
@@ -144,6 +147,8 @@ export class KeySample {
   #evidenceOf(end: SampledEnd, preferred: HashName): KeyEvidence {
     const keys = newestFirst([...this.#keys[end].values()])
     const bitsPerKey = Math.log2(this.#partitions)
+    // For each hash, `hitCount` is the number of keys that it places correctly, and `newestCount`
+    // the number of newest keys before its first miss, or -1 if it misses none.
     const scores = [...new Set([preferred, ...HASH_NAMES])].map((name) => {
       const hits = keys.map(
         ({ key, partition }) => partitionByHash(name, key, this.#partitions) === partition,
@@ -151,11 +156,14 @@ export class KeySample {
       return { name, hitCount: hits.filter(Boolean).length, newestCount: hits.indexOf(false) }
     })
     const exact = scores.filter(({ hitCount }) => hitCount === keys.length)
+    // A hash that misses a few keys still explains the sample if its hits are too many for chance.
     const close = scores.filter(
       ({ hitCount }) =>
         hitCount >= MIN_EXPLAINED_SHARE * keys.length &&
         hitCount * bitsPerKey - bitsOfChoice(keys.length, keys.length - hitCount) >= PROOF_BITS,
     )
+    // If no hash explains the sample, one that fits enough of the newest keys is taken, as after
+    // the topic has gained partitions.
     const newest = scores.find(({ newestCount }) => this.#isProof(newestCount))
     const explaining = (exact.length > 0 ? exact : close).map(({ name }) => name)
     const [best = newest?.name] = explaining

@@ -104,6 +104,7 @@ export async function appendToLogDir(
   const isExported = destination === 'as-exported'
   const stored = isExported ? [] : storedPartitions(logDir, destination.topic)
   const known = isExported ? 0 : partitionCount(logDir, destination, stored)
+  // The topic is new and the user has given no number of partitions, so the default decides.
   const isDefaulted = !isExported && known === 0
   const partitions = isDefaulted ? ((await destination.defaultPartitions?.()) ?? 1) : known
   const placing = isExported
@@ -117,6 +118,8 @@ export async function appendToLogDir(
     isExported || placing === undefined
       ? routeAsExported(logDir, options.onNote)
       : routeByPartitioner(destination.topic, partitions, placing.partitioner, options)
+  // In a broker's log directory, the partitions share one session, which holds its lock and writes
+  // its checkpoints.
   const session = isLogDir(diskFileSystem, logDir)
     ? LogDirSession.prepare(options.fs ?? diskFileSystem, logDir, options)
     : undefined
@@ -124,6 +127,7 @@ export async function appendToLogDir(
   try {
     if (!isExported) sink.create(destination.topic, partitions)
     else if (options.file !== undefined) await sink.check(options.file)
+    // The guard makes rows wait while the chooser samples the topic's keys or previews the input.
     await feed(placing?.guard(sink) ?? sink)
   } catch (failure) {
     return await sink.end(failure)
@@ -160,6 +164,8 @@ function routeAsExported(logDir: string, onNote: (text: string) => void): RowRou
       isNoted = true
       return undefined
     }
+    // The last valid name is remembered, so that a run of rows from one partition is validated
+    // once.
     if (from !== undefined && (from === checked || isLivePartitionDir(from)))
       return (checked = from)
     if (from === undefined) throw unnamedPartition(logDir)
@@ -282,11 +288,14 @@ class LogDirSink implements RecordSink {
    */
   create(topic: string, partitions: number): void {
     const names = Array.from({ length: partitions }, (_, n) => partitionDirName(topic, n))
+    // A single partition needs no trial, because no other one can be changed before its own opening
+    // refuses it.
     if (partitions === 1) this.#writable(partitionDirName(topic, 0))
     // An accepted loss applies to the whole topic, so the partitions that have one are opened here,
     // whether or not they get records.
     const losing = new Set(names.filter((name) => partitions > 1 && this.#check(name) === 'loses'))
     const missing = names.filter((name) => !diskFileSystem.exists(join(this.#logDir, name)))
+    // The journal learns of all new partitions at once, under the lock of the log directory.
     if (missing.length > 1 && this.#options.journal !== undefined) {
       this.#session?.lock()
       this.#options.journal.willCreate(missing.map((name) => join(this.#logDir, name)))
@@ -347,6 +356,10 @@ class LogDirSink implements RecordSink {
     }
   }
 
+  /**
+   * Returns the path of a partition's directory. Throws if the name differs from an existing one
+   * only in case, or if the directory has an unfinished append.
+   */
   #writable(name: string): string {
     const dir = join(this.#logDir, name)
     refuseOtherCase(dir)
@@ -425,6 +438,8 @@ class LogDirSink implements RecordSink {
       }
     }
     const totals = ended.flatMap(([partition, opened, all]): PartitionTotals[] => {
+      // After a failed sync, the records that the user will send again are removed. That opens each
+      // log anew, so it must follow the release of all locks.
       const left = problem instanceof SyncError ? opened.cutUnacknowledged(all) : all
       const { firstOffset, lastOffset, records, batches, bytes } = left
       if (firstOffset === null || lastOffset === null) return []

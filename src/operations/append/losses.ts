@@ -41,6 +41,7 @@ export function appendLosses(
   const { fs, dir } = place
   if (!fs.exists(dir)) return ofMissingDirectory(place)
   const losses = new WriterLosses(place)
+  // An absence is a range of offsets that the log lacks, and `where` is its place in the log.
   const needsConsent = ({ where }: Absence): boolean => !keepsProof || where === 'end'
   return {
     notes: losses.notes,
@@ -57,6 +58,10 @@ export function appendLosses(
   }
 }
 
+/**
+ * Returns the loss of a partition whose directory is gone although the log directory shows that it
+ * had records. Giving those offsets up lowers the partition's entries in the checkpoints.
+ */
 function ofMissingDirectory(log: PartitionDir): AppendLosses {
   const { dir } = log
   const { absence } = findLostDirectory(log) ?? {}

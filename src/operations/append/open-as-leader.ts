@@ -145,6 +145,10 @@ function fingerprintOf(fs: FileSystem, dir: string): string | undefined {
   return [fs.stat(dir)?.mtimeMs, names.length, last, log?.size, log?.mtimeMs].join()
 }
 
+/**
+ * Decides with which options the log is opened, and finds its losses. It changes nothing, and
+ * throws if the directory may not become a partition here.
+ */
 function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderPlan {
   const { config, fs = diskFileSystem, acceptLoss = false } = options
   const isProgram = options.writer === 'program'

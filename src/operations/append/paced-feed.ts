@@ -35,6 +35,7 @@ function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint):
   return new GatedSink(eager, {
     firstWaiting: ({ table, start }) => {
       if (dueCount > 0) table.defaultTimestamp = now()
+      // Exactly the rows that the last `wait` has released may pass, so new rows always wait first.
       const end = start + dueCount
       dueCount = 0
       return end

@@ -167,6 +167,9 @@ export class PartitionChooser {
    * decided for the whole input.
    */
   #mayReturn: boolean | undefined
+  /**
+   * Whether `#noteHash` has run for a key that was placed by the hash, so that no note is repeated.
+   */
   #isNoted = false
   #partitionerOfRest: string | undefined
 
@@ -229,16 +232,21 @@ export class PartitionChooser {
     const { copied, preview } = this.#options
     this.#configure(to, facts)
     if (copied === undefined || preview === undefined) return false
+    // Of the named partitioners only `exported` keeps partitions, and only if the destination has
+    // all of them.
     if (this.#named !== undefined)
       return this.#named.name === 'exported' && copied.partitions <= to.partitions
     if (to.partitions === 1) return copied.partitions === 1
     if (this.#mayReturn !== true) return false
-    // Records without a key need no look at the topic, so its failure is left to the first record that has one.
+    // Records without a key need no sample of the topic, so a failure of sampling is left to the
+    // first record that has a key.
     this.#keys ??= await this.#sampleKeyRule(to, facts, []).catch(() => undefined)
     const allReturn =
       this.#keys?.isWithoutKeys === true
         ? copied.keepsPartitions === true
         : this.#keys?.explaining.length === 0
+    // All records return whatever their keys if the topic has no keys and the copy keeps
+    // partitions, or if no hash explains the topic's keys. Otherwise they must be placed on trial.
     if (!allReturn && !(await tryOut(preview, this.placing(facts)))) return false
     this.#partitionerOfRest = 'exported'
     return true
@@ -261,6 +269,7 @@ export class PartitionChooser {
     let isChecked = false
     const gate: RowGate = {
       firstWaiting: ({ table, start, end }) => {
+        // The rows of a uniform table name no origins, so none of them must wait.
         if (isChecked || table.isUniform) return end
         for (let row = start; row < end; row++)
           if (this.#originOf(table, row) !== undefined) return row
@@ -298,6 +307,10 @@ export class PartitionChooser {
     }
   }
 
+  /**
+   * Whether keys decide the partitions, which is so unless a partitioner was named that does not
+   * hash.
+   */
   get #placesByKey(): boolean {
     return this.#named === undefined || this.#named.hash !== undefined
   }
@@ -307,6 +320,7 @@ export class PartitionChooser {
     const { copied, named, preferred = 'murmur2' } = this.#options
     if (named === undefined && copied?.isDestination === true)
       this.#named = namedBuiltIn('exported')
+    // With a single partition every hash gives the same result, so the topic need not be sampled.
     let hash = this.#named?.hash ?? (partitions === 1 ? preferred : undefined)
     if (this.#named === undefined && configured !== undefined && partitions > 1) {
       const ofFile = configuredPartitioner(configured)
@@ -318,6 +332,8 @@ export class PartitionChooser {
     if (hash !== undefined) this.#keys = { explaining: [hash], hash }
     else if (isNew === true) this.#keys = { explaining: [], hash: preferred, isWithoutKeys: true }
     if (copied === undefined) return
+    // A copy knows its source without a preview. Its rows may return if the destination has the
+    // same number of partitions, and the same name unless `keepsPartitions` waives that.
     const isAlike = copied.keepsPartitions === true || copied.topic === topic
     this.#mayReturn = isAlike && copied.topic !== undefined && copied.partitions === partitions
   }
@@ -327,6 +343,8 @@ export class PartitionChooser {
    * `end` if none must.
    */
   #firstWaiting({ table, start, end }: InputRows, to: Destination): number {
+    // No preview is needed once the return has been decided, nor for a uniform table, whose rows
+    // name no origins.
     const isJudged = this.#mayReturn !== undefined || table.isUniform
     if (this.#keys !== undefined && isJudged) return end
     for (let row = start; row < end; row++) {
@@ -344,7 +362,10 @@ export class PartitionChooser {
   #dependsOnOthers(table: InputTable, row: number, { topic, partitions }: Destination): boolean {
     const from = this.#originOf(table, row)
     if (from === undefined) return false
+    // A pipe can be previewed only at its beginning, so the decision cannot be put off.
     if (this.#options.isPipe === true) return true
+    // A row that no key places depends on the others only if it could return: it is of this topic,
+    // there are several partitions, and no partitioner was named.
     if (this.#keys === undefined || !table.hasKey(row))
       return from.topic === topic && partitions > 1 && this.#named === undefined
     const { hash, sampled } = this.#keys
@@ -361,6 +382,7 @@ export class PartitionChooser {
     const sample = new KeySample(partitions)
     const end = await facts.sampleKeys({ topic, partitions, sample, appended })
     const { explaining, proven } = sample.evidence(preferred)
+    // A partition that could not be read does no harm if the other partitions prove a hash.
     if (end instanceof KafkatsError && proven === undefined) throw unknownHash(topic, end)
     if (sample.isEmpty) return { explaining: [], hash: preferred, isWithoutKeys: end === 'read' }
     const hash = proven ?? preferred
@@ -390,12 +412,16 @@ export class PartitionChooser {
     const least = waiting?.topic === topic ? waiting.partition + 1 : 0
     const fits = Math.max(least, rows.leastCountOf(topic)) <= partitions
     const keys = rows.hasKeys ? (this.#keys ??= await look()) : undefined
+    // If the keys were hashed over fewer partitions than the empty destination has, they are spread
+    // anew and do not return.
     const isSpread = keys?.isWithoutKeys === true && rows.wereHashedForFewer(topic, partitions)
     const mayReturn = this.#named === undefined && fits && !isSpread
     const allReturn =
       mayReturn &&
       keys?.explaining.length === 0 &&
       rows.firstRows.keys().every((from) => from.topic === topic)
+    // If no hash explains the topic's keys and all rows are of this topic, every row returns, so no
+    // key's values can change their order.
     if (!allReturn) await this.#refuseHiddenValues(partitions)
     this.#mayReturn = mayReturn
   }
@@ -441,6 +467,10 @@ export class PartitionChooser {
     }
   }
 
+  /**
+   * Returns the partitioner that applies rules 3 to 6. It counts in `appended` the rows that each
+   * partition gets before the topic is sampled.
+   */
   #partitioner(options: PartitionerOptions, appended: number[]): Partitioner {
     const { topic, partitions } = options
     if (partitions === 1) return { partitionFor: () => 0 }
@@ -453,11 +483,14 @@ export class PartitionChooser {
         const keys = this.#keys
         const from = this.#mayReturn === true ? this.#originOf(table, row) : undefined
         const isOwn = from !== undefined && (copied !== undefined || from.topic === topic)
+        // A row without a key returns if it may, and otherwise goes to the sticky partitioner.
         if (keys === undefined || !table.hasKey(row)) {
           const partition = (isOwn ? returning : sticky).partitionFor(table, row, hasRoom)
           if (keys === undefined) appended[partition] = (appended[partition] ?? 0) + 1
           return partition
         }
+        // A row with a key goes to its origin (rule 3), else to the partition in which the sample
+        // has that key (rule 4), else where the hash puts it (rules 5 and 6).
         if (isOwn && this.#returns(keys, table, row, from.partition, partitions))
           return returning.partitionFor(table, row, hasRoom)
         const sampled = keys.sampled?.find(table, row)
@@ -481,12 +514,14 @@ export class PartitionChooser {
       this.#partitionerOfRest = copied.keepsPartitions === true ? 'exported' : keys.hash
       return copied.keepsPartitions === true
     }
+    // If no hash explains the topic's keys, nothing shows that it was repartitioned.
     if (keys.explaining.length === 0) return true
     const sampled = keys.sampled?.find(table, row)
     if (sampled !== undefined) return sampled === own
     // A few sampled keys that fit another hash by chance say nothing about the other keys, so the
     // row returns.
     if (!keys.explaining.includes(keys.hash)) return true
+    // Otherwise the row returns only if a hash that explains the topic also leads to its origin.
     return keys.explaining.some((name) => hashOfRow(name, table, row) % count === own)
   }
 

@@ -241,6 +241,7 @@ export class PartitionAppender {
     for (const { message, file } of log.loadFindings) {
       options.onNote(`${basename(file)}: ${message}`)
     }
+    // A cut is the removal of the log's damaged end by recovery, while the log was opened.
     if (writer.cut !== undefined) {
       const { backup, validRecords } = writer.cut
       if (validRecords > 0) options.onNote(`${validRecords} valid records were truncated`)
@@ -284,6 +285,8 @@ export class PartitionAppender {
     try {
       if (problem !== undefined && this.#options.journal !== undefined)
         totals = rollBackRecords(this.log, totals)
+      // If the append has failed and none of its records stay, the directory is left as it was
+      // found.
       if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {

@@ -44,6 +44,7 @@ export class PrecedingRecords {
    */
   isLost(table: RowTimes, row: number, to: number | undefined): boolean {
     const { keeps } = this
+    // A recent record already precedes the row in its partition.
     if (to !== undefined && keeps[to] === true) return false
     if (this.isOld(table, row)) return to !== undefined || !keeps.every(Boolean)
     if (to !== undefined)

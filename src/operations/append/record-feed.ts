@@ -192,6 +192,8 @@ function scheduleAppends(
   let count = 0
   const sometimes = (): void | Promise<void> =>
     ++count % POOLED_GROUPS === 0 ? appendReady() : undefined
+  // With the codec pool, full batches are appended only every `POOLED_GROUPS` groups, or when the
+  // input pauses. Independently, `lingerMs` flushes the batches that are not full.
   const groups = sink.usesPool === true ? withPauses(input, 0, sink, appendReady) : input
   return {
     appendReady: sink.usesPool === true ? sometimes : appendReady,

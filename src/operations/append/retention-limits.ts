@@ -117,11 +117,13 @@ export class RetentionLimits {
     const keepsTimestamps = configs['message.timestamp.type'] !== 'LogAppendTime'
     const retentionMs = BigInt(configs['retention.ms'] ?? SHORTEST_RETENTION_MS)
     this.letsOldFollow = !hasPolicy(configs, 'compact')
+    // With LogAppendTime the log replaces every timestamp by the present, so no record arrives old.
     this.#retentionMs = deletes && keepsTimestamps ? retentionMs : -1n
     this.#retentionBytes = deletes ? Number(configs['retention.bytes'] ?? -1) : -1
     this.#now = options.now
 
     const ofSource = retentionIn(source?.configs)
+    // This tests whether the source has the limit too, and the destination's is no tighter.
     const isLooser = (name: string, own: bigint | number): boolean =>
       Number(ofSource[name]) >= 0 && Number(ofSource[name]) <= own
     this.#excusedFrom = isLooser('retention.ms', retentionMs) ? source?.expiresFrom : undefined

@@ -128,6 +128,8 @@ export class RowOrigins {
     const fits = (count: number): boolean =>
       this.#layouts?.some(({ counts }) => counts.includes(count)) === true
     const isProof = this.#someKeys.size * Math.log2(Math.max(own, 2)) >= PROOF_BITS
+    // The keys must fit the number of partitions that the rows show, and must not fit the
+    // destination's too.
     return isProof && own < partitions && fits(own) && !fits(partitions)
   }
 }

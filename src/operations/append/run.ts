@@ -100,7 +100,8 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
   const preview = isOfFiles && isNdjson ? previewWith(request.records.newTimestamps) : undefined
   const chooser = new PartitionChooser({
     ...request.partitioning,
-    // The order of a key's values shows only in their own timestamps.
+    // The order of a key's values shows only in their own timestamps, so the chooser's preview
+    // keeps them even with --new-timestamps.
     preview: pipes && previewWith(false),
     isPipe: !isOfFiles,
     onNote,
@@ -120,6 +121,8 @@ export async function runAppend(request: AppendRequest, context: AppendContext):
     if (target.kind === 'cluster')
       return appendToCluster(target, request, { feed, preview, chooser }, context)
     const writing = { ...request.writing, isRepeatable: isOfFiles || paths.length === 0, isLive }
+    // Records take the common path. Only encoded batches for one partition directory need their own
+    // feed below.
     if (target.kind === 'log-dir' || request.batches === undefined || files === undefined) {
       const options = { ...writing, partitions: request.partitions, chooser, rehearsal: preview }
       return appendToDisk(target, options, feed, context)

@@ -123,6 +123,8 @@ class CheckingAppender extends BatchAppender {
     const hasSize = judgesSize && isStoredUncompressed(compressionType, { ...stored, ...given })
     this.#log = log
     this.#configs = {
+      // A limit that the metadata log lacks counts as none. `RetentionLimits` would otherwise
+      // assume the shortest, as for a cluster that hides its configs.
       'retention.ms': '-1',
       ...stored,
       'message.timestamp.type': log.config.messageTimestampType,
@@ -157,6 +159,8 @@ class CheckingAppender extends BatchAppender {
   #checkAge(table: RowTimes, row: number): void {
     const { letsOldFollow } = this.#limits
     const preceding = this.#preceding
+    // An old record is safe behind a recent one, except in a compacted topic, where every old
+    // record is refused.
     if (!(letsOldFollow ? preceding.isLost(table, row, 0) : preceding.isOld(table, row))) return
     const partition = letsOldFollow ? basename(this.#log.dir) : undefined
     throw this.#refusal(this.#limits.excessOfOld(table.timestampOf(row) ?? 0n, partition))

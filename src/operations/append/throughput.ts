@@ -48,6 +48,8 @@ export class ThroughputLimit {
       this.#signal?.throwIfAborted()
       if (this.#isClosed) throw new Error('the append has ended')
       const now = performance.now()
+      // After a stall the schedule moves forward, so that it is never more than `CATCH_UP_MS`
+      // behind.
       const dueAt = (this.#dueAt = Math.max(this.#dueAt ?? now, now - spanMs - CATCH_UP_MS))
       const lateMs = now - dueAt - spanMs
       if (lateMs >= 0) {

@@ -33,6 +33,7 @@ export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean):
   const found = node?.metadata.found
   const isOfKafkats = found !== undefined && !wasRunByKafka(found.state, found.image.nodeId)
   const topicId = exists ? topicIdIn(fs, dir) : undefined
+  // This is the exception: kafkats and not Kafka has run the node, and will register such a log.
   if (isOfKafkats && (isProgram || exists) && isAutoRegistered(parsed, topicId)) return
   const adopt = `"kafkats adopt DIR --into ${shellQuoted(dirname(dir))}"`
   const lacking = node?.topic(parsed.topic) === undefined ? 'topic' : 'partition'
@@ -61,6 +62,7 @@ function isUnlisted(
   if (node.metadataDir === undefined)
     return fs.exists(join(logDir, BOOTSTRAP_NAME)) && node.partitionDirNamesIn(logDir).length === 0
   const { found } = node.metadata
+  // Records of a newer Kafka that we cannot read might have created the partition.
   if (found === undefined || found.newerRecords.hasUnknownType) return false
   return found.image.topics.get(topic)?.partitions[partition] === undefined
 }

@@ -117,6 +117,8 @@ export async function repeat(
       // The payload's size before compression counts too, because it can compress so well that the
       // log would hardly grow.
       doneBytes = Math.max(tally.bytes, tally.payloadBytes)
+      // The checks are skipped between two marks, unless there is a time limit or the step has
+      // waited anyway.
       if (doneBytes < nextCheckAt && maxMs === Infinity && waiting === undefined) continue
       nextCheckAt = doneBytes + APPEND_CHECK_BYTES
       progress.update(

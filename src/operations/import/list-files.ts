@@ -31,10 +31,12 @@ const NOT_DATA = /^(?:\.|~\$|_[^=]*$)/
  */
 const TABLE_LOG = /^_delta_log$|^\.hoodie$|^v?\d.*\.metadata\.json$/
 
+/** Matches the extensions of compressed files and archives, also several in a row. */
 const PACKED =
   /(?:\.(?:gz|gzip|bz2|zst|zstd|xz|lzma|lz4|lzo|br|sz|snappy|deflate|z|zip|7z|rar|tar|tgz))+$/i
 /** Matches the number or date that logrotate adds to the name of an older file. */
 const ROTATED = /(?<=\.[a-z]+)[.-]\d[\d-]*$/i
+/** Matches the extensions of tables that `import` does not recognize by their names. */
 const OTHER_TABLE = /\.(?:avro|orc|xlsx?|ods|arrow|feather|pq|parq|psv)$/i
 
 /**
@@ -72,6 +74,10 @@ export function listImportFiles(
   return files
 }
 
+/**
+ * Returns the files below a directory that are imported, without the empty ones. Throws
+ * InvalidArgumentError if a file that is left out seems to have rows too.
+ */
 function tableIn(
   directory: string,
   { format, onNote }: Parameters<typeof listImportFiles>[1],
@@ -84,6 +90,7 @@ function tableIn(
   const isPart = (path: string): boolean =>
     /^(?:part-|\d)/.test(basename(path)) &&
     extname(path.replace(/(?:\.c\d+)?(?:\.gz|\.zst)?$/, '')) === ''
+  // If --format is given and no name shows that format, all files are read in it.
   const taken = new Set(
     format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
   )
@@ -140,10 +147,13 @@ function suggestsMissedData(
   const unpacked = path.replace(PACKED, '')
   const plain = unpacked.replace(ROTATED, '')
   const own = formatOfName(plain)
+  // The file has another format than the one that the user has chosen.
   if (own !== undefined && own !== (format ?? own)) return false
+  // A rotated file, such as a.csv.1, has older rows even if a.csv is imported.
   if (own !== undefined && plain !== unpacked) return true
   const stem = stemOf(path)
   if (stems.has(stem)) return false
+  // The name shows a table, in a packing or a format that is not imported.
   if (own !== undefined || (format === undefined && OTHER_TABLE.test(plain))) return true
   // A packed or plain text file counts if its name differs from an imported one only in digits,
   // such as day-2.zip beside day-1.csv.

@@ -92,6 +92,8 @@ export async function openImport(
     const { first, groups } = await peekFirst(
       filterPartitions(all.groups, new SourcePartitionFilter(name, all.choice, onNote)),
     )
+    // The destination takes the rows of only one exported partition, so the input is searched for a
+    // second one before anything is appended.
     if (all.choice.take === 'one-partition' && first?.partition !== undefined) {
       if (await hasRecord(again(), (partition) => partition !== first.partition))
         throw severalPartitionsError(name, first.partition)
@@ -180,6 +182,8 @@ async function withTopicChoice(
   readonly choice: PartitionChoice
   readonly groups: RecordGroups
 }> {
+  // If the first record names a topic's partition, the new directory becomes a log directory that
+  // takes all partitions. Otherwise it becomes one log.
   if (choice.take === 'by-first') {
     const { first, groups } = await peekFirst(input)
     return {
@@ -194,6 +198,7 @@ async function withTopicChoice(
   if (known === undefined) return { choice, groups }
   const topic = sourceTopicOf(known)
   if (topic === choice.name) return { choice: named, groups }
+  // The last partition is remembered, so that its topic is parsed only when the partition changes.
   const isOfOther = (partition: string | undefined): boolean =>
     partition !== undefined && partition !== known && sourceTopicOf((known = partition)) !== topic
   return { choice: (await hasRecord(again(), isOfOther)) ? named : choice, groups }

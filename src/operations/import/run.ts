@@ -77,7 +77,8 @@ export async function runImport(
   const preview = isFile ? previewOf(input, feeding) : undefined
   const chooser = new PartitionChooser({
     named: request.partitioner,
-    // The order of a key's values shows only in their own timestamps.
+    // The order of a key's values shows only in their own timestamps, so the chooser's preview
+    // keeps them even with --new-timestamps.
     preview: previewOf(input, { ...feeding, newTimestamps: false }),
     isPipe: !isFile,
     onNote,
@@ -131,6 +132,7 @@ export async function runImport(
 
   const line = { text: 'Importing', totalBytes: sizeInBytes, isHidden: request.isTyped }
   const outcome = await context.withProgress(line, append).finally(input.close)
+  // A real import, and a dry run that was refused, return the outcome of the append.
   if (typeof outcome !== 'number' && (!isDryRun || outcome.failure !== undefined)) return outcome
   return {
     dryRun: true,

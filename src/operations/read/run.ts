@@ -1,7 +1,8 @@
 /**
  * The work of the `read` command, once operations/read/open.ts has opened the selected records. It
- * puts the partitions in order, and counts their records or hands them to a printer. The code that
- * reads, decodes and filters one partition is in the directory src/read.
+ * puts the partitions in order, and counts their records or hands them to a printer. A
+ * `PartitionSource` (read/partition-source.ts) gives the selected records of one partition, and the
+ * files in `src/read/` do the reading, decoding and filtering behind it.
  */
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { countSelectedRecords } from '../../read/count.ts'
@@ -65,6 +66,10 @@ export async function runRead(
   }
 }
 
+/**
+ * Decides whether the partitions are read one after the other or merged. `changes` is present if
+ * the source reports new records and partitions while it is followed.
+ */
 function inOrder(
   { sources, changes }: OpenedSelection,
   { isList, hasSeveralTopics, merge, selection }: RunReadOptions,
@@ -79,6 +84,8 @@ function inOrder(
   return {
     sources: isMerged || mayGrow ? [mergedSource(sources, merge ?? 'time', added)] : sources,
     layout: isOne ? 'one' : isMerged ? 'merged' : 'in-turn',
+    // Every partition but the first counts as added. That is exact if the read began with one
+    // partition, and with more the layout is `merged` in any case.
     isAdded: (name) => mayGrow && name !== sources[0]?.name,
     wait: changes && ((ms) => changes.wait(ms)),
   }
