@@ -108,7 +108,6 @@ export async function chooseSchema(
       hint: `give --schema-registry URL, or --${part}-schema with a directory that holds ${SCHEMAS_PARTITION}`,
     })
   }
-  // x
   const found = await subjects.findVersion(subject, version === undefined ? version : +version)
   const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quotedExcerpt(subject)}`
   if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)

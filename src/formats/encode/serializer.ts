@@ -26,7 +26,10 @@ export interface SerializerField {
   readonly isOptional: boolean
 }
 
-/** Encodes keys or values with one schema. */
+/**
+ * Encodes keys or values with one schema. Its `kinds` are those that the whole key or value
+ * accepts.
+ */
 export interface Serializer {
   readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
   readonly kinds: readonly TextKind[]

@@ -38,12 +38,16 @@ export function inField(name: string, problems: readonly Problem[]): Problem[] {
 export class SchemaComparison extends StepBudget {
   /** The changes that are compatible, but alter the meaning of values. */
   readonly warnings = new Set<string>()
+  /**
+   * The problems of each pair that has been compared, by the reader's type and then the writer's.
+   */
   readonly #known = new Map<object, Map<object, Problem[]>>()
   /**
    * The undo actions for the cached pairs, which may rest on the assumption that an unfinished pair
    * is compatible.
    */
   readonly #assumed: (() => void)[] = []
+  /** The number of calls of `once` so far. */
   #compared = 0
 
   /**

@@ -99,6 +99,8 @@ export function dialectOf(
 ): CsvDialect | undefined {
   if (bytes.length < SAMPLE_BYTES && !isLast) return undefined
   const text = bytes.toString('latin1', 0, SAMPLE_BYTES)
+  // A CR alone ends the lines if one stands inside the first line, or if there is no line feed at
+  // all. Quoted fields are ignored.
   const endsAtReturn = /^[^\n]*\r[^\r\n]|^[^\n]*$/.test(text.replace(/"[^"]*"/g, 'x'))
   const { start, declared } = afterPreamble(bytes, options.skipLines ?? 0, endsAtReturn)
   if (start.position === bytes.length && !isLast) return undefined
@@ -125,6 +127,8 @@ export function dialectOf(
     const header = hasTitles ? findHeader(rows, chosen) : 0
     return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
   })
+  // No delimiter has given enough rows yet. More input is awaited, unless the sample has reached
+  // its size limit.
   if (candidates.every(({ needsMore }) => needsMore)) {
     if (sample.length === bytes.length) return undefined
     if (candidates.every(({ rows }) => rows.length === 0)) {
@@ -185,6 +189,7 @@ function withoutOutranked(
       syntax,
     } = dialect
     if (title === undefined) return true
+    // Another delimiter finds an evident table that begins on an earlier line.
     if (lineOf(dialect) > headerLine) return false
     if (
       !isOneColumn ||
@@ -192,6 +197,8 @@ function withoutOutranked(
       bareQuotesOf(dialect) < bareQuotesOf(defaultDialect)
     )
       return true
+    // The text may also be a table of one column, whose name is the supposed title. Only an evident
+    // header below it decides against that.
     if (isEvidentHeader(rows, dialect.titles, chosen)) return true
     onNote(
       `the table is read as one column, because line ${title.line} has no delimiter; if it is a title, give --delimiter ${delimiterNameOf(syntax)}`,
@@ -200,7 +207,10 @@ function withoutOutranked(
   })
 }
 
-/** Whether the delimiter is in the header, in the row below it, and in most other rows. */
+/**
+ * Whether the delimiter is in the header, in the row below it, and in most other rows. A row's
+ * `extent` is its number of cells without the blank ones at its end.
+ */
 function showsDelimiter({ rows }: CsvDialect): boolean {
   const [header, next] = rows
   if (header === undefined || next === undefined || (isProse(header) && !isProse(next)))
@@ -254,6 +264,7 @@ function bestOf(
   return first
 }
 
+/** Counts the rows that have another number of fields than the header. */
 function misfitsOf({ rows }: CsvDialect): number {
   const [header] = rows
   return header === undefined ? 0 : rows.filter((row) => !fits(header, row)).length

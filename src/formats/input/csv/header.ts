@@ -2,6 +2,10 @@
  * Heuristics that find the header of a CSV table in a sample of its first rows. Spreadsheets often
  * put title rows above the header or a row of units below it, and some tables have no header, so
  * the first row cannot simply be trusted.
+ *
+ * A row's `extent` is its number of cells without the blank ones at its end. `chosen` holds the
+ * names that the user gave with `--key-column` and `--value-column`, and an empty list stands for
+ * `key` and `value`.
  */
 import { parseDateTime } from '../../../base/text/date-time.ts'
 import type { SampleRow } from './sample.ts'
@@ -39,6 +43,8 @@ const YEAR = /^(?:19|20)\d\d\b(?![-./])/
  */
 export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]): number {
   if (wantedOf(chosen).some((name) => hasCell(rows[0], name))) return 0
+  // The candidates are narrowed down: first to the rows whose width suits the rows below, and then
+  // to those that something sets apart from the rows above.
   const heading = [...rows.keys()]
     .slice(0, MAX_TITLE_ROWS)
     .filter((index) => canBeHeader(rows, index))
@@ -59,6 +65,8 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
   )
   const isBelowTitles =
     first + 1 < rows.length && rows.slice(0, first).every((row) => filledCellCount(row) === 1)
+  // A row with the chosen names wins. Next comes a row that is set apart and does not look like
+  // data, and then the first candidate if only one-cell titles precede it.
   return named ?? likely ?? (isBelowTitles ? first : 0)
 }
 
@@ -114,6 +122,8 @@ export function findDataInHeader(
   // digits, and several are names unless the cells below are years too.
   const isLikeYear =
     names.filter(isYear).length > 1 ? isYear : (cell: string): boolean => /^\d{4}$/.test(cell)
+  // Each column votes. Its first cell is `data` if it resembles the cells below, and a `name` if it
+  // is a word above cells that are not.
   const verdicts = names.map((name, column) => {
     const cells = below
       .map((row) => row.cells[column]?.trim() ?? '')
@@ -198,6 +208,7 @@ function isRecordHeader(rows: readonly SampleRow[], index: number): boolean {
   const isApart = header.followsBlankLine || above.every(isCapital) !== isCapital(header)
   const hasCapitals = above.every(isCapital) && ![header, ...below].every(isCapital)
   const beginsData = hasNameAboveData(header, below) && !hasNameAboveData(header, above.slice(1))
+  // One sign is enough for a row that has only the names of record fields. Any other row needs two.
   return header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))
     ? (index === 1 && isApart) || hasCapitals || beginsData
     : hasCapitals && (header.followsBlankLine || beginsData)
@@ -217,6 +228,8 @@ function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   // Years are common as the names of columns.
   const beginsWithData = above[0]?.cells.some((cell) => isData(cell) && !YEAR.test(cell)) === true
   const isApart = header.followsBlankLine || above.every(looksLikeData)
+  // Rows of data above evident names, such as the date of a report, are titles whatever their
+  // width.
   if (hasNames && isApart && beginsWithData && !looksLikeData(header)) return true
   const isLabel = ({ cells, extent }: SampleRow): boolean =>
     extent === 2 && (cells[0]?.endsWith(':') === true || /\d[-./]\d+[-./]\d/.test(cells[1] ?? ''))

@@ -91,8 +91,13 @@ export class CsvLoop {
    */
   #origin = 0
   #end = 0
+  /** The number of rows that were scanned ahead and have not been handed out. */
   #rowsLeft = 0
+  /** The index in `#rows` at which the next row's description begins. */
   #rowIndex = 0
+  /**
+   * The position in the `json` buffer at which the JSON of the rows that were scanned ahead begins.
+   */
   #jsonOrigin = 0
 
   constructor({ calls, memory }: Loops, format: Buffer, json: RowBuffer) {
@@ -132,6 +137,8 @@ export class CsvLoop {
 
   #scanAhead(window: Views, start: number): void {
     const calls = this.#calls
+    // The input is copied again when less than a quarter of the module's buffer is left to scan,
+    // and the window has more. The format goes with it, because all readers share the memory.
     if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) {
       this.#origin = start
       this.#end = Math.min(start + INPUT_BYTES, window.length)

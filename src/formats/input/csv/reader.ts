@@ -111,6 +111,8 @@ function refuseOtherText({ rows, titles, start }: CsvDialect, options: ReadingOp
     titles.length === 0 &&
     (/^(?:key|value)$/i.test(row.cells[0] ?? '') ||
       isEvidentHeader(rows, titles, chosenNamesOf(options.columns)))
+  // The first row must have several fields and not be a sentence, or be an evident header. A cell
+  // with `":` is a piece of JSON.
   const hasNames =
     header !== undefined &&
     !header.cells.some((name) => name.includes('":')) &&
@@ -234,6 +236,8 @@ class CsvRows implements Row {
     if (header !== undefined && count > 1 && repeatsHeader(header, bytes, start, end))
       return this.#noteRepeat(line)
     if (extent > count || fields.count < count) {
+      // A line of only blanks is skipped. `extent` counts the fields without the nulls at the row's
+      // end.
       if (extent === 1 && fields.bytesOf(0).every((byte) => byte <= BLANK)) return
       throw this.#wrongCount(extent > count ? extent : fields.count, count)
     }
@@ -304,6 +308,7 @@ class CsvRows implements Row {
     const times = new TimeColumn(options)
     const table = new Table(names, { ...options, text, times })
     table.announce()
+    // A later row with the cells `key` and `value` may be the real header.
     const other = below.find((row) => hasChosenNames(row, []))
     if (hasHeader && table.layout.isWholeRow && other !== undefined)
       onNote(

@@ -96,6 +96,7 @@ export class CsvRowScanner {
       if (at < bytes.length && bytes[at] === delimiter) continue
       this.lines++
       const next = this.#afterLineEnd(at)
+      // A CR at the end of the bytes may be followed by a line feed in the next chunk.
       return next === bytes.length && bytes[next - 1] !== LINE_FEED && !isLast
         ? INCOMPLETE_ROW
         : next
@@ -209,6 +210,7 @@ export class CsvRowScanner {
     return bytes[at + 1] === QUOTE || bytes[at + 1] === BACKSLASH
   }
 
+  /** Scans a field without quotes, and returns the position after it. */
   #plain(start: number): number {
     const { bytes } = this.#views
     const { delimiter } = this.#syntax
@@ -226,6 +228,10 @@ export class CsvRowScanner {
     return at
   }
 
+  /**
+   * Scans a field that begins with a quote. Returns the position after it, `NOT_QUOTED` or
+   * `INCOMPLETE_ROW`.
+   */
   #quoted(start: number, isLast: boolean): number {
     const { bytes } = this.#views
     let isEscaped = false
@@ -251,6 +257,10 @@ export class CsvRowScanner {
     })
   }
 
+  /**
+   * Returns the end of the field if only blanks follow this quote in it, and otherwise
+   * `NOT_QUOTED`.
+   */
   #afterClosingQuote(quote: number): number {
     const { bytes } = this.#views
     const { delimiter, quoting } = this.#syntax

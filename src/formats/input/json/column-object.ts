@@ -91,6 +91,8 @@ function findTable(bytes: Buffer): ColumnObject | undefined {
       return cell.name
     })
     const first = (labels ??= own)
+    // `membersOf` stops at a blank, so it has seen all members only if the last one ends at the
+    // closing brace.
     const isWhole = Math.max(last, column.start + 1) === column.end - 1
     const isAlike = own.length === first.length && own.every((label, row) => label === first[row])
     if (!isWhole || !isAlike) return undefined

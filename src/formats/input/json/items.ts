@@ -231,6 +231,7 @@ export class JsonItems {
 
   #afterNested(start: number): number {
     const { bytes } = this.#views
+    // The depth begins at 1, for the enclosing object or list.
     let depth = 1
     for (let at = start; at < bytes.length; at++) {
       const byte = bytes[at]
@@ -268,6 +269,10 @@ export class JsonItems {
     return bytes.length
   }
 
+  /**
+   * Validates the value in `[start, end)` and returns `end`. `NaN` and `Infinity` are accepted, and
+   * set `hasNonFinite`.
+   */
   #checked(start: number, end: number): number {
     const { bytes } = this.#views
     if (afterValue(bytes, start, end) === end) return end

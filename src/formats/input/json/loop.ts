@@ -60,6 +60,7 @@ export class ObjectLoop {
   readonly #output: Views
   readonly #buffer: RowBuffer
   #names: readonly Buffer[] | undefined
+  /** Whether `#names` fit the module's limits. If not, every object is declined. */
   #takesNames = false
   /**
    * The window, which is the reader's current bytes, and its range `[#origin, #end)` that has been
@@ -95,6 +96,8 @@ export class ObjectLoop {
     if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) this.#load(window, start)
     if (names !== this.#names) this.#loadNames(names)
     const end = this.#takesNames ? this.#scan(start - this.#origin) : 0
+    // The module returns 0 if it declines the object. The output of each string lies at the
+    // string's own offset in the input, so the object's end is also the size of the output.
     return end === 0 ? OBJECT_DECLINED : this.#origin + (this.#outputBytes = end)
   }
 

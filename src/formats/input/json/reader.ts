@@ -51,6 +51,7 @@ export class JsonReader implements TextReader, Row {
   #last: { readonly table: Table; readonly names: readonly Buffer[] } | undefined
   readonly #hasValueSchema: boolean
   #views = new Views()
+  /** The position after the current object. */
   #end = 0
   #lastToken: LastToken = 'start'
   #isList = false
@@ -147,6 +148,10 @@ export class JsonReader implements TextReader, Row {
     )
   }
 
+  /**
+   * Returns the table for the member names of the scanned object, or undefined if more input is
+   * needed.
+   */
   #table(bytes: Buffer, isLast: boolean): Table | undefined {
     if (this.#last !== undefined && hasNames(this.#items, bytes, this.#last.names))
       return this.#last.table

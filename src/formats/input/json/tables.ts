@@ -44,6 +44,7 @@ export interface CurrentObject {
 export class JsonTables {
   #options: TableOptions
   readonly #tables = new Map<string, Table>()
+  /** The dropped columns that have been reported. */
   readonly #noted = new Set<string>()
   readonly #named: NamedFields
   #last: Table | undefined
@@ -62,6 +63,9 @@ export class JsonTables {
    */
   next(names: string, object: CurrentObject): Table | undefined {
     const last = this.#last
+    // With a value schema, a plain member `value` shows that whole objects are the values. That is
+    // decided anew until an object has been read as a record, and a change invalidates the cached
+    // tables.
     if (this.#options.schemas?.value === true && last?.layout.isWholeRow !== false) {
       const options = withValueColumn(this.#options, JSON.parse(names) as string[], object.isPlain)
       if (options !== this.#options) this.#tables.clear()
@@ -93,6 +97,8 @@ export class JsonTables {
         file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
       if (ahead === undefined) return false
       const error = withInputName(atLine(table.absentError(field), object.line), { file })
+      // Without `namedFields` nobody checks at the end of the input, so an undecided search is an
+      // error now.
       if (ahead === 'absent' || (ahead === 'unknown' && namedFields === undefined)) throw error
       this.#named.expect(field, error)
     }

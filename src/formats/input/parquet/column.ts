@@ -157,6 +157,8 @@ export class ColumnCursor {
       const canGrow = bytes.length === length && length < MAX_HEADER_BYTES
       const reader = readerOf(bytes)
       try {
+        // A copy of the reader walks the header first. A RangeError means that the header continues
+        // after the bytes that were read.
         skipStruct({ ...reader })
         const header = parquetHeader(reader)
         this.#position += reader.offset

@@ -66,6 +66,8 @@ export function fieldReaderOf(
       return repetition === 'REPEATED' ? [] : null
     }
     if (repetition !== 'REPEATED') return content()
+    // A list is read lazily while it is written. Inside a VARIANT it is read at once, because the
+    // variant's reader needs arrays.
     if (!isInVariant) return items
     const all: unknown[] = []
     items.forEach((item) => all.push(item))
@@ -86,8 +88,10 @@ function contentOf(
 ): (() => unknown) | undefined {
   const [first, second] = children
   if (first === undefined) return undefined
+  // A map has one repeated group of entries, each of which is a key and a value.
   if (isMapLike(node)) return () => new MapEntries(first.take() as MapEntries['entries'])
   if (parent !== undefined && isMapLike(parent)) return () => [first.take(), second?.take()]
+  // The groups that only wrap a list or its element add no level to the JSON.
   const isAroundElement = parent !== undefined && findListElement(parent) === node.children[0]
   if (isAroundElement || (node.element.converted_type === 'LIST' && second === undefined))
     return first.take

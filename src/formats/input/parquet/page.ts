@@ -53,6 +53,8 @@ export function readPage(
   const size = header.uncompressed_page_size
   const page = first === undefined ? bytes : decompressPage(bytes, size, codec, CODECS)
   let end = 0
+  // Reads the next section of levels. In version 1 it begins with its length, unless the maximum
+  // level is 0 and the section is absent.
   const levels = (max: number, length = max === 0 ? 0 : undefined): RleDecoder => {
     const start = length === undefined ? end + 4 : end
     end = start + (length ?? asBuffer(page).readUInt32LE(end))

@@ -194,6 +194,8 @@ class ParquetRows implements Row {
       const isNested =
         node.element.repetition_type === 'REPEATED' ||
         (node.children.length > 0 && !isVariant(node))
+      // A nested value is lazy, so it is written as JSON at once, which consumes its columns. So is
+      // a decoded text that must get its quotes back.
       if (!isNested && !this.#exported.quoted.has(node)) return take
       return () => {
         const value = take()

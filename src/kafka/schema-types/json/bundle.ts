@@ -21,6 +21,8 @@ export function bundledSchema(root: JsonNode): unknown {
       if (NAMING_KEYWORDS.includes(keyword) || keyword === '$async') continue
       // OpenAPI's `nullable` only widens a `type`, and Ajv refuses any other use of it.
       if (keyword === 'nullable' && (value !== true || !json.has('type'))) continue
+      // A keyword has a plain value, one subschema (under the empty name), a list of subschemas, or
+      // an object of them.
       const nodes = inner.get(keyword)
       const only = nodes?.get('')
       if (nodes === undefined) object.set(keyword, value)

@@ -1,7 +1,11 @@
 /**
- * The compatibility check of JSON Schema. It compares shapes (kafka/schema-types/json/shape.ts): a schema
- * is either a combination of parts (`all`, `anyOf` or `oneOf`) or `Rules`, which are the keywords
- * for one type. A reader "reads" a writer if it accepts the writer's values.
+ * The compatibility check of JSON Schema. It compares shapes (kafka/schema-types/json/shape.ts): a
+ * schema is either a combination of parts (`all`, `anyOf` or `oneOf`) or `Rules`, which are the
+ * keywords for one type. A reader "reads" a writer if it accepts the writer's values.
+ *
+ * Variables named `own` belong to the reader, and those named `written` to the writer. The
+ * `unjudged` keywords of `Rules` are those without a rule of their own here, and `inner` returns a
+ * keyword's subschemas.
  */
 import { RE2JS, RE2JSException } from 're2js'
 import { isPatternTooLarge } from '../../../base/text/pattern-size.ts'
@@ -73,12 +77,16 @@ class JsonComparer {
       if (reader.kind === 'rules' && writer.kind === 'rules') return this.#rules(reader, writer)
       if (reader.kind === 'all') return this.#all(reader.parts, writer)
       if (writer.kind === 'anyOf' || writer.kind === 'oneOf') {
+        // A value may match several branches of an `anyOf`, which a `oneOf` refuses, so a single
+        // branch of the reader must read them all.
         if (reader.kind === 'oneOf' && writer.kind === 'anyOf' && writer.parts.length > 0) {
           const isBranch = reader.parts.some((part) => this.#shapes(part, writer).length === 0)
           return isBranch ? [] : problem('anyOf or a list of types cannot be read as oneOf')
         }
         return this.#branches(reader, writer.parts)
       }
+      // What remains is a reader's union or a writer's `all`. It is enough that one branch reads
+      // the writer, or that the reader reads one part.
       const pairs = [
         ...(reader.kind === 'rules' ? [] : reader.parts).map((part) => [part, writer] as const),
         ...(writer.kind === 'rules' ? [] : writer.parts).map((part) => [reader, part] as const),
@@ -250,6 +258,10 @@ class JsonComparer {
     })
   }
 
+  /**
+   * Compares one property. On a side that does not declare it, `patternProperties` or
+   * `additionalProperties` describes it.
+   */
   #property(name: string, reader: Rules, writer: Rules): Problem[] {
     const [own, written] = [reader, writer].map((each) => inner(each, 'properties').get(name))
     if ((own === undefined) === (written === undefined)) return this.nodes(own, written)
@@ -267,6 +279,8 @@ class JsonComparer {
         own ?? ownRest ?? subschemaAt(reader, 'unevaluatedProperties'),
         written ?? writtenRest,
       )
+    // If the reader has added the property to an object that allowed any others, the general
+    // message is replaced by one that says so.
     if (problems.length === 0 || written !== undefined || shapeOf(writtenRest) !== EVERYTHING)
       return problems
     return problem(
@@ -294,6 +308,7 @@ class JsonComparer {
     return found
   }
 
+  /** Whether a keyword is absent from both schemas, or differs only in annotations. */
   #isSameKeyword(keyword: string, a: JsonNode, b: JsonNode): boolean {
     const [own, other] = [memberOf(a.json, keyword), memberOf(b.json, keyword)]
     if (own === undefined || other === undefined) return own === other
@@ -325,6 +340,7 @@ class JsonComparer {
     return this.#comparison.once(a, b, differences).length === 0
   }
 
+  /** Whether two schemas are the same JSON, including annotations. References are not followed. */
   #isEqual(a: JsonNode, b: JsonNode): boolean {
     return valueKey(a.json, this.#comparison) === valueKey(b.json, this.#comparison)
   }

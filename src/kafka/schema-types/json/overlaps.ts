@@ -1,8 +1,19 @@
 /**
  * A part of the compatibility check of JSON Schema, which finds the branches of a `oneOf` that
  * overlap in the reader's schema but did not in the writer's. It works on shapes
- * (kafka/schema-types/json/shape.ts): combinations of parts, or `Rules`, which are the keywords for one
- * type.
+ * (kafka/schema-types/json/shape.ts): combinations of parts, or `Rules`, which are the keywords for
+ * one type.
+ *
+ * In this example each of the reader's branches accepts all values of the writer's. Yet the reader
+ * refuses a stored 25, because it now matches both:
+ *
+ *   writer   oneOf: [{maximum: 10}, {minimum: 20}]
+ *   reader   oneOf: [{maximum: 30}, {minimum: 20}]
+ *
+ * Two shapes are exclusive if no value matches both. `#areExclusive` decides that, and three
+ * helpers each look for one reason: `#requiresForbidden` in bounds and required properties,
+ * `#refusesListedValues` in `enum` and `const`, and `#haveExclusiveSubschemas` in members and
+ * items. `areDisjoint` only compares two plain lists.
  */
 import { type Json, JsonNumber } from '../json-tree.ts'
 import { SchemaLimitError, StepBudget } from '../limits.ts'
@@ -71,8 +82,12 @@ export class Overlaps {
   readonly #budget = new StepBudget()
 
   /**
-   * For each of the writer's branches, finds a reader's branch that overlaps it although its
-   * counterpart in the writer did not. Returns those pairs.
+   * For each of the writer's branches, finds a reader's branch that overlaps it although that
+   * branch's counterpart in the writer did not. Returns those pairs of a widened reader's branch
+   * and an overlapped writer's branch.
+   *
+   * @param pairs Each branch of the writer, with its counterpart: the reader's branch that accepts
+   * its values.
    */
   findNew(pairs: readonly BranchPair[]): BranchPair[] {
     const found: BranchPair[] = []
@@ -96,6 +111,7 @@ export class Overlaps {
   /** Whether no value matches both shapes, as far as these rules can tell or assume. */
   #areExclusive(a: Shape, b: Shape, depth = 0): boolean {
     this.#budget.spend()
+    // An `all` excludes a shape if any of its parts does, and a union only if all its branches do.
     if (a.kind === 'all') return a.parts.some((part) => this.#areExclusive(part, b, depth))
     if (a.kind !== 'rules') return a.parts.every((part) => this.#areExclusive(part, b, depth))
     if (b.kind !== 'rules') return this.#areExclusive(b, a, depth)
@@ -122,10 +138,12 @@ export class Overlaps {
       const gap = Number(valueKey(min, this.#budget)) - Number(valueKey(max, this.#budget))
       const isExclusive =
         needing.keywords.has('exclusiveMinimum') || allowing.keywords.has('exclusiveMaximum')
+      // Equal bounds leave no value only if one of them is exclusive.
       return gap > 0 || (gap === 0 && isExclusive)
     }
     if (BOUNDS.some(isAbove)) return true
     const most = allowing.keywords.get('maxProperties')
+    // A value of both would need more properties than `maxProperties` allows.
     if (most instanceof JsonNumber) {
       const { size } = new Set([...requiredOf(needing), ...requiredOf(allowing)])
       this.#budget.spend(size)
@@ -134,12 +152,15 @@ export class Overlaps {
     const rest =
       subschemaAt(allowing, 'additionalProperties') ??
       subschemaAt(allowing, 'unevaluatedProperties')
+    // If `allowing` restricts the properties that it does not declare, it is assumed to forbid
+    // them.
     if (rest === undefined || rest.json === true) return false
     const required = [...requiredOf(needing)]
     this.#budget.spend(required.length)
     return required.some((name) => !inner(allowing, 'properties').has(name))
   }
 
+  /** Whether the two subschemas of some member or item exclude each other. */
   #areExclusiveInside(a: Rules, b: Rules, depth: number): boolean {
     return NESTED.some((keyword) => {
       const names = new Set([...inner(a, keyword).keys(), ...inner(b, keyword).keys()])
@@ -149,7 +170,7 @@ export class Overlaps {
         // A member that both sides forbid does not distinguish them.
         if (own?.json === false && other?.json === false) return false
         // Whether a closed object excludes another depends on the required properties, which
-        // `#excludes` checks.
+        // `#requiresForbidden` checks.
         if (keyword === 'additionalProperties' && (own?.json === false || other?.json === false))
           return false
         return depth > MAX_DEPTH || this.#areExclusive(shapeOf(own), shapeOf(other), depth)
@@ -164,6 +185,7 @@ export class Overlaps {
   #refusesValues(rules: Rules, listing: Rules): boolean {
     const isRefused = (value: Json): boolean => {
       const key = valueKey(value, this.#budget)
+      // The value is expressed as bounds, so that it can be compared with the bounds of `rules`.
       const exact = { ...listing, keywords: boundsOf(value) }
       return (
         areDisjoint(typesOf(rules), [typeOf(value)]) ||

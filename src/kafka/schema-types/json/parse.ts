@@ -118,6 +118,7 @@ class Documents {
     const named = path === '' ? undefined : (this.#byName.get(path) ?? this.#byName.get(ref))
     const document = named ?? this.#byUrl.get(urlOf(path, base))
     if (document === undefined || fragment === '') return document
+    // A fragment is a JSON pointer if it begins with a slash, and otherwise the name of an anchor.
     let json: Json | undefined = fragment.startsWith('/') ? document.json : undefined
     for (const token of unescape(fragment).split('/').slice(1)) {
       const name = token.replaceAll('~1', '/').replaceAll('~0', '~')

@@ -57,6 +57,7 @@ function isLooser(
     )
   }
   const side = BOUND.exec(keyword)?.[1]?.toLowerCase()
+  // The remaining keywords, such as `properties` and `required`, are compared by the caller.
   if (side === undefined && keyword !== 'multipleOf') return true
   const [a, b] = [own, other].map((each) =>
     parseComparableDecimal(each instanceof JsonNumber ? valueKey(each, budget) : ''),
@@ -67,6 +68,7 @@ function isLooser(
     : compareDecimals(a, b) * (side === 'min' ? 1 : -1) <= 0
 }
 
+/** Whether `b` is a multiple of `a`. */
 function divides(a: ComparableDecimal, b: ComparableDecimal, budget: StepBudget): boolean {
   const shift = b.exponent - b.digits.length - (a.exponent - a.digits.length)
   // The digits have no trailing zeros, so a number with finer digits than the divisor is no

@@ -103,6 +103,8 @@ function compareMessages(
     comparison.spend(reader.fields.length + writer.fields.length)
     const [ours, theirs] = [byNumber(reader), byNumber(writer)]
     const oneofs = new Set(reader.oneofs.map(({ name }) => name))
+    // Compares the reader's field `a` with the writer's field `b` of the same number. Either may be
+    // missing.
     const ofField = (field: ProtoField): Problem[] => {
       const [a, b] = [ours.get(field.number), theirs.get(field.number)]
       const isGroup = [a, b].some((each) => each?.declares?.kind === 'group')
@@ -162,6 +164,7 @@ function compareFields(
     reader.label === writer.label
   )
     return []
+  // Labels may differ for strings and bytes, and if a side has none. Otherwise they must agree.
   return problem(`the field is ${reader.label} for the reader and ${writer.label} for the writer`)
 }
 

@@ -20,6 +20,7 @@ const NOT_FINITE = new Map([
 export function readOptions(type: protobuf.Type, plain: PlainMessage = {}): Option[] {
   return membersOf(type, plain, '(', ')').flatMap(({ name, value }): Option[] => {
     if (Array.isArray(value)) return value.map((each) => ({ name, value: each }))
+    // The features of an edition become one option each, such as `features.field_presence`.
     if (name !== 'features' || typeof value === 'string') return [{ name, value }]
     return value.members.map((each) => ({
       ...each,
@@ -28,6 +29,10 @@ export function readOptions(type: protobuf.Type, plain: PlainMessage = {}): Opti
   })
 }
 
+/**
+ * Returns the fields that are set in a message as options. The name of an extension, which in
+ * protobufjs begins with a dot, is put in the given brackets.
+ */
 function membersOf(type: protobuf.Type, plain: PlainMessage, open = '[', close = ']'): Option[] {
   return type.fieldsArray
     .filter(({ name }) => Object.hasOwn(plain, name))
@@ -94,6 +99,10 @@ export function writeOptions(
   return into
 }
 
+/**
+ * Finds the field for an option's name. A name in brackets is an extension, which is looked for
+ * from `scope` outwards.
+ */
 function fieldOf(type: protobuf.Type, name: string, scope: string): protobuf.Field | undefined {
   if (/^\w/.test(name)) return type.fieldsArray.find(({ protoName }) => protoName === name)
   const extension = name.slice(1, -1)

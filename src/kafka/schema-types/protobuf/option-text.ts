@@ -27,6 +27,8 @@ export function normalizedOptions(options: readonly Option[], level = 0): Option
   // The features of an edition keep their dotted names, because parsers expect those.
   const split = (name: string): readonly [string, string] =>
     level === 0 && name.startsWith('features.') ? [name, ''] : splitOptionName(name)
+  // An extension's name stands in parentheses at the top level, and in square brackets inside a
+  // message.
   const byName = Map.groupBy(options, ({ name }) =>
     split(name)[0].replace(/^\((.*)\)$/, level === 0 ? '$&' : '[$1]'),
   )
@@ -41,6 +43,8 @@ export function normalizedOptions(options: readonly Option[], level = 0): Option
         ? value
         : { members: normalizedOptions(membersIn(value), level + 1) },
     )
+    // Values that all have exactly the members `key` and `value` are the entries of a map, and are
+    // sorted by key.
     const keyOf = (value: OptionValue): string => valueText(membersIn(value)[0]?.value ?? '')
     if (
       values.every(

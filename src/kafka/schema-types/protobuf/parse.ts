@@ -145,6 +145,7 @@ class ProtoParser extends Tokens {
     }
     this.expect(';')
     if (!isMap) return field
+    // As in protoc, a map becomes a repeated field of an implicit entry message.
     const message: ProtoMessage = {
       ...newMessage(entryName(name)),
       options: [{ name: 'map_entry', value: 'true' }],

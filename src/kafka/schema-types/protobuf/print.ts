@@ -209,6 +209,7 @@ class ProtoPrinter {
     printBody()
     this.#indent = outer
     this.#isNewSection = false
+    // An empty block is closed on the line that opened it.
     this.#lines.push(`${this.#lines.length === count ? this.#lines.pop() : outer}}`)
   }
 

@@ -38,6 +38,8 @@ export function qualifyTypes(
     if (!Object.hasOwn(library.types.basic, field.type))
       field.type = find(field.type)?.fullName ?? field.type
     if (field.extend === undefined || field.extensionField === null) continue
+    // That copy gets the full type name too, and is moved if protobufjs has put it in another
+    // message of the same name.
     field.extensionField.type = field.type
     const extended = find(field.extend)
     if (extended instanceof library.Type && extended !== field.extensionField.parent)

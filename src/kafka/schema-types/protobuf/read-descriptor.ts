@@ -81,6 +81,7 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
   ): ProtoField => {
     const { name, options } = element(given, 'Field')
     const { number = 0, typeName = '', defaultValue } = given
+    // `LABEL_REPEATED` becomes `repeated`, and `TYPE_INT32` becomes `int32`.
     const [label = '', type = ''] = [given.label ?? '_OPTIONAL', given.type].map((each) =>
       String(each).split('_')[1]?.toLowerCase(),
     )
@@ -96,6 +97,8 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
             : defaultValue
       options.unshift({ name: 'default', value })
     }
+    // A descriptor calls every singular field optional. The text has that label only where it was
+    // explicit in proto3, or outside a oneof in proto2.
     const hasLabel = label !== 'optional' || given.proto3Optional || (syntax === 'proto2' && !oneof)
     const group =
       type === 'group' && syntax === 'proto2'

@@ -45,6 +45,8 @@ export async function protobufSchema(
       if ((await builtInImport(path, protobuf)) === undefined) missing.add(path)
       else for (const each of definitionsIn(await builtInRoot(path))) linker.define(each)
     }
+    // A file sees its own imports, and what those import publicly. The loop also visits the files
+    // that it adds.
     for (const importer of visible) {
       for (const { path, modifier } of importer.imports)
         if (importer === file || modifier === 'public') visible.add(files.get(path) ?? file)
