@@ -1,7 +1,8 @@
 /**
  * The worker's side of an export. A worker thread turns a piece, which is a range of a partition
- * (read/pieces/pieces.ts), into bytes that the main thread appends to the file. If it
- * cannot, it calls `giveUp`, and the main thread reads the piece itself.
+ * (src/read/pieces/pieces.ts), into bytes that the main thread appends to the file, and "facts",
+ * which are the metadata that it needs for that. If the worker cannot, it calls `giveUp`, and the
+ * main thread reads the piece itself.
  */
 import { giveUp } from '../../read/pieces/job.ts'
 import type { MakeOutput } from '../../read/pieces/piece-maker.ts'
@@ -23,6 +24,7 @@ export async function pieceExporter(job: ExportJob): Promise<MakeOutput> {
   const writer = { ...(await writerOf(job)), end: nothing }
   // The main thread writes the beginning of the file, so it is discarded here.
   writer.begin()
+  // This call makes a Parquet writer count positions from the start of the first piece.
   writer.pieces?.takeFacts?.()
   return async (source, reading) => {
     const gzip = job.isGzip ? new GzipBody(reading.write) : undefined
@@ -60,6 +62,8 @@ async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter
     begin: nothing,
     flush: nothing,
     end: nothing,
+    // The job `types` writes nothing. A record that would widen the types leaves the piece to the
+    // main thread.
     add: (view) =>
       typesWithRecord(job.types, view, job.kinds) === job.types ? undefined : giveUp(),
   }

@@ -43,6 +43,9 @@ type NumberedFile = ExportedFile & { readonly point: ResumePoint }
  * of them, so a resume normally reads no older file, and those can be deleted.
  */
 export class ExportedParquetFiles implements EarlierRows {
+  /**
+   * The file whose resume point has the highest number, or undefined if no file has a resume point.
+   */
   readonly newest: NumberedFile | undefined
   /** The path of an exported file that has records but no resume point, if there is one. */
   readonly unnumbered: string | undefined

@@ -29,7 +29,10 @@ export interface ExportedRow {
   /** The leader epoch, producer id, producer epoch and sequence, joined by commas. */
   readonly origin?: string
   readonly isTransactional?: boolean
-  /** The key or value, if the row has it in another encoding than the present export would use. */
+  /**
+   * The part, `'key'` or `'value'`, that the row has in another encoding than the present export
+   * would use. It is undefined if both fit.
+   */
   readonly misfit?: Part | undefined
   /**
    * The producers whose transactions span this record, and were known to be committed when it was
@@ -109,6 +112,7 @@ function jsonFields(text: string, { encodings, isDecoded }: RowLayout): Fields |
     // A row that names no encoding may have any.
     const isAsWanted = (row[`${part}Encoding`] ?? wanted) === wanted
     if (json === null) return { bytes: null, fits: isAsWanted }
+    // Bytes that are not UTF-8 are written as `{"base64":"…"}` if the encoding is `utf8`.
     const { base64 } = Object(json) as { base64?: unknown }
     const bytes =
       typeof json === 'string'

@@ -55,6 +55,7 @@ export class ExportedTextRows {
     const lastLineEnd = this.#scan((name, start, end) =>
       places.set(name, [start, (endPosition = end)]),
     )
+    // The last complete line must be a row.
     if (lastLineEnd !== endPosition) throw this.#notAnExportError()
     this.endPosition = endPosition
     for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
@@ -116,6 +117,7 @@ export class ExportedTextRows {
     forEachLine(this.#file, isCsv, (start, end, head, at) => {
       if (isCsv && start === 0) return
       lastLineEnd = end
+      // Most rows have the label of the previous one, which is then not parsed again.
       if (label === undefined || !hasAt(head, at, label.bytes)) {
         label = this.#labelOf(head.toString('utf8', at, at + Math.min(end - start, HEAD_BYTES)))
       }

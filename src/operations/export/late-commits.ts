@@ -29,6 +29,7 @@ export async function requireNoLateCommit(
   rows: EarlierRows,
   options: ComparisonOptions,
 ): Promise<void> {
+  // Only the default isolation continues past an open transaction.
   if (options.selection.isolation !== 'default') return
   const wanted = new Map<ResumedPartition, bigint[]>()
   for (const each of partitions) wanted.set(each, await offsetsToFind(each, options))
@@ -89,6 +90,7 @@ async function offsetsToFind(
   // A read of a cluster never skips an open transaction.
   if (source.partitionDir === undefined) return []
   const { committedProducerIds: known } = last
+  // Without that list in its resume point, it is unknown which transactions a directory has.
   if (options.isDirectory && known === undefined) return []
   const { transactions, logStartOffset } = committedAcross(source.partitionDir, last.offset)
   const across = transactions.filter(({ producerId }) => known?.includes(producerId) !== true)
@@ -109,6 +111,7 @@ async function offsetsToFind(
     skipDamaged: true,
     ...REPORTED_ELSEWHERE,
     take: ({ batch: { producerId, baseOffset }, records }) => {
+      // The batch belongs to another producer, or to an earlier transaction of this one.
       if (baseOffset < (firstOffsets.get(producerId) ?? endOffset)) return true
       for (const { offset } of records()) offsets.set(producerId, offset)
       return true

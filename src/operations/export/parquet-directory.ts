@@ -62,6 +62,8 @@ export async function addParquetFile(
   const files = new ExportedParquetFiles(path)
   const { newest, unnumbered } = files
   const hasStart = typeof selection.startAt === 'bigint' || selection.startTimestamp !== undefined
+  // The directory has exported records but no resume point, so starting from the beginning could
+  // repeat them.
   if (newest === undefined && unnumbered !== undefined && !hasStart) {
     throw new InvalidArgumentError(
       `${unnumbered} has exported records, but was not written by --resume and does not say how far it goes; nothing was added`,

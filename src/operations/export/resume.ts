@@ -62,17 +62,25 @@ export async function resumedSources(
 
   requireSameEncodings(rows, options)
 
+  // A source without an entry starts where the selection says, and `'latest'` means that it has
+  // nothing to add.
   const starts = new Map<PartitionSource, bigint | 'latest'>()
   const exported: ResumedPartition[] = []
+  // These are the ranges of offsets that have left the log since the last run. A `missed` one must
+  // have had selected records, and a `doubtful` one may have.
   const deleted: Record<'missed' | 'doubtful', string[]> = { missed: [], doubtful: [] }
   const { startAt = 'earliest', endOffset } = selection
   const asked = startAt === 'earliest' ? 0n : startAt
   for (const [label, parts] of byLabel) {
     const last = rows.last.get(label)
     const next = last === undefined ? asked : last.offset + 1n
+    // A partition without rows starts as in a new export if the user asks for the log's end, or if
+    // no earlier run has finished and so may not have reached it.
     if (next === 'latest' || (last === undefined && !wasComplete)) continue
     for (const source of parts) {
       const start = await nearestStart(source, next, options)
+      // The source ends before the offset to continue at. For an earlier segment that is normal,
+      // but the partition's last source cannot end before a row that was exported.
       if (start < next) {
         if (last !== undefined && source === parts.at(-1)) {
           throw replacedTopicError(
@@ -82,6 +90,8 @@ export async function resumedSources(
         starts.set(source, 'latest')
         continue
       }
+      // The first source that reaches `next` is the one to continue in. If it begins later, the
+      // offsets in between are gone.
       const deletedTo = endOffset !== undefined && endOffset < start ? endOffset : start
       if (deletedTo > next) {
         const kind = hadSelected(last, deletedTo, selection) ? 'missed' : 'doubtful'
@@ -121,6 +131,7 @@ function hadSelected(
   const { filter, startTimestamp, endTimestamp, startAt } = selection
   if (last === undefined || (filter ?? startTimestamp ?? endTimestamp) !== undefined) return false
   if (typeof startAt === 'bigint' && startAt >= end) return false
+  // The offset after a transactional record may be only its commit or abort marker.
   const markers = last.isTransactional === true ? 1n : 0n
   return end > last.offset + 1n + markers
 }

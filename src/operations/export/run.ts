@@ -180,6 +180,8 @@ export async function exportToFile(
       file.discard()
     throw error
   } finally {
+    // The export was neither committed nor discarded. Its partial file is kept unless its format
+    // cannot be continued, or this run began it and wrote no record.
     if (!file.isClosed) {
       const hasRecords = Math.max(writtenBytes, gzip?.body.sum.size ?? 0) > headerBytes
       if (!(file instanceof PartialFile) || reason !== undefined || (file.isNew && !hasRecords))

@@ -88,6 +88,8 @@ export async function requireSameLogs(
   const doubtful: string[] = []
   for (const { source, label, last, record } of found.flat()) {
     const row = record.offset === last.offset ? last : earlier.get(label)
+    // The export lacks the earlier record, which a filter may have excluded. That is suspicious
+    // only if the record is newer than the last row.
     if (row === undefined) {
       if (isNewer(record, last)) doubtful.push(source.name)
       continue

@@ -98,6 +98,8 @@ export async function exportTyped(
   // If nothing is decoded, the only guess is that keys are text, which needs no sample.
   if (parts.length > 0) await pass.read(searched, { ...options, write: () => false })
   const sampled = pass.types
+  // If only a part of the log is selected and no earlier file supplies types, the values at the
+  // ends of the log are consulted too.
   const needsOtherValues = earlier === undefined && isPartOfLog(options)
   const findDeclared = async (seen: SeenSchemas): ReturnType<FindDeclaredType> => {
     const finding = options.findDeclaredType?.({ seen, needsOtherValues })
@@ -108,6 +110,7 @@ export async function exportTyped(
     if (declared) pass.types = typesWithDeclared(pass.types, seen.part, declared)
   }
   const mayHaveOtherKeys = kinds.mayKeysBeBytes && needsOtherValues && !pass.types.hasBinaryKeys
+  // Keys without a decoder have a declared type only if a key at the ends of the log is not UTF-8.
   if (mayHaveOtherKeys && (await findDeclared(new SeenSchemas('key'))))
     pass.types = { ...pass.types, hasBinaryKeys: true }
   if (earlier !== undefined) pass.types = typesAfter(earlier, pass.types)
@@ -121,6 +124,8 @@ export async function exportTyped(
       onProgress,
     })
   }
+  // This is the second pass. It is skipped if the sample had all records and its types are
+  // unchanged, because those are then final.
   if (parts.length === 0 || pass.isSampleFull || pass.types !== sampled) await writeOnGuess()
   // A time that was read before the column got a finer unit may overflow that unit, as the year
   // 9999 does in nanoseconds.
@@ -134,6 +139,8 @@ export async function exportTyped(
   // Records are decoded before filters and limits apply, so a note may concern a record behind the
   // last selected one. A further pass, which ends at that record, then gives the right notes.
   const mayHaveSeenMore = trailingFaults.hasFault || (pass.hasHarmlessNotes && isNarrowed(options))
+  // The guess was right, and the second pass has written the whole file. Otherwise the last pass
+  // follows.
   if (restart && pass.hasWritten && !mayHaveSeenMore) return pass.finish(options)
 
   restart?.()

@@ -1,7 +1,8 @@
 /**
  * The main loop of an export, which reads the selected records of each partition, passes them to a
  * format's writer and counts them. Worker threads may export pieces, which are ranges of a
- * partition (read/pieces/pieces.ts), and their bytes are joined here in order.
+ * partition (src/read/pieces/pieces.ts), and their bytes are joined here in order. A piece's
+ * "facts" are the metadata that comes with its bytes, and a "cut" is the end of a piece.
  */
 import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { consume } from '../../read/consume.ts'
@@ -159,6 +160,8 @@ function outputOf(
         }
       return job
     },
+    // A piece that reaches the limit of records is read by this thread, which can stop at the right
+    // record.
     accepts: ({ records, facts }, isLast) =>
       records < recordsLeft() &&
       pieces.accepts?.((facts as ExportFacts).writerFacts, isLast) !== false,
@@ -243,6 +246,7 @@ class PartitionExport {
     const opening = openSelected(this.#source, { ...selection, asksCommitted: true })
     const pass = await unlessAborted(opening, signal)
     if (pass === undefined) {
+      // The signal aborted while the source was opening, so its pass is closed whenever it arrives.
       opening.then((late) => late.close()).catch(() => undefined)
       return false
     }
@@ -280,6 +284,7 @@ class PartitionExport {
         onCut: () => this.#endPiece(),
         takePiece: (made) => this.#join(made),
       })
+      // A stop at the limit of records still counts as complete.
       return end !== 'stopped' || this.#records >= maxRecords
     } finally {
       pass.close()
@@ -372,6 +377,7 @@ class PartitionExport {
         tally.firstOffset ??= BigInt(lastOffset)
         if (chunks !== undefined) hasReader = await this.#write(chunks)
         if (added > 0) added--
+        // All rows of this window are selected, so the writer may take many of them at once.
         else if (hasReader && window?.isWhole === true)
           added = writer.addRows?.(window, maxRecords - this.#records) ?? 0
       }
