@@ -185,6 +185,8 @@ function knownIds(fs: FileSystem, logDir: string, sources: IdentitySources): Kno
   const inLog = mode === 'kraft' ? identityOf?.(logDir) : undefined
   const nodeId = ids?.nodeId ?? inLog?.nodeId ?? idsInFile.nodeId ?? commonId(siblingIds, 'nodeId')
   const placed = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
+  // A directory id must be unique, so the metadata log's id is not used if another log directory
+  // has it.
   const isTaken = siblingIds.some(({ directoryId }) => directoryId === placed)
   return {
     nodeId,
@@ -228,6 +230,7 @@ export function refuseContradictingIds(
       refuse(`--node-id ${nodeId}: the metadata log knows only node ${nodes.join(', ')}`, hint)
     }
     const isElsewhere = siblingIds.some((other) => other.nodeId === nodeId)
+    // The flag may overrule a legible id only if another named log directory confirms it.
     if (idsInFile.nodeId !== undefined && idsInFile.nodeId !== nodeId && !isElsewhere) {
       const problem = `--node-id ${nodeId}: ${META_PROPERTIES_NAME} still names node ${idsInFile.nodeId}`
       refuse(

@@ -267,6 +267,9 @@ function rebuild(
   log.close()
   const changedLog = changedLogIn(overlay)
   const [lost] = losses.needingConsent(undefined)
+  // The log is damaged: recovery would change a segment, or offsets are lost. Indexes and snapshots
+  // then stay as they are, and only unusable side files are rebuilt. If there are none, the
+  // partition is refused.
   if (changedLog !== undefined || lost !== undefined) {
     const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
     if (corruptionOf(options.fs, epochs, (...each) => LeaderEpochs.read(...each)) !== undefined) {
@@ -344,6 +347,7 @@ function adviceForDamagedLog(
   const { logStartOffset, recoveryPoint } = readLogDirState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, displayPath)
+  // Recovery would remove no record, but needs consent for offsets that are already lost.
   if (trial?.lost.records === 0 && losses.needingConsent(trial.lost).length > 0)
     return consentHintOfRecover({ dir: displayPath, records: 0 })
   // If recovery would change nothing, the damage is below the recovery point, where it does not
@@ -427,6 +431,8 @@ function isSnapshotRight(
     const other = expected.get(producerId)
     const [differs, isImpossible] = [!isSame(entry, other), contradicts(entry, other, offset)]
     if (!differs && !isImpossible) continue
+    // If the log has every record below the snapshot, any difference is an error. Otherwise only an
+    // impossible entry is.
     if (offset <= complete() ? differs : isImpossible) return false
   }
   for (const [producerId, entry] of expected) {
@@ -437,6 +443,7 @@ function isSnapshotRight(
       entry.currentTxnFirstOffset !==
       (expected.get(entry.producerId) ?? entry).currentTxnFirstOffset,
   )
+  // The old snapshot is wrong if it lacks a transaction that the log shows to be open.
   if (differing.some(({ currentTxnFirstOffset }) => currentTxnFirstOffset < 0n)) return false
   // The snapshots disagree on where a transaction begins. The old one may be right, because a
   // transaction seems to begin later once its first batches are gone. It is wrong if that

@@ -92,7 +92,10 @@ export function preservingLogStart(fs: FileSystem, dir: string, restore: () => v
   )
 }
 
-/** Returns the base offsets of the segments that a backup holds from their first byte on. */
+/**
+ * Returns the base offsets of the segments that a backup holds from their first byte on. In a
+ * manifest, `kept` names the file with the saved bytes, and is null if none were saved.
+ */
 function wholeSegments({ files }: BackupManifest): bigint[] {
   return files
     .filter(({ file, from, kept }) => file.endsWith(LOG_SUFFIX) && from === 0 && kept !== null)

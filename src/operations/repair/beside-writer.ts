@@ -28,7 +28,9 @@ export function isMadeByClosingWriter(
   const { dir, before, after } = context
   const active = segmentsBeforeRepair(context).bases.at(-1) ?? 0n
   const log = join(dir, logFileName(active))
+  // A repair that changes the size of the active segment does more than closing the log would.
   if (before.stat(log)?.size !== after.stat(log)?.size) return false
+  // A damaged checkpoint is still reported, here and for the leader epochs below.
   if (basename(path) === RECOVERY_POINT_CHECKPOINT_NAME)
     return (
       sizeBefore === undefined || corruptionOf(before, path, readOffsetCheckpoint) === undefined

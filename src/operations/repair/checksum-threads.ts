@@ -87,6 +87,10 @@ export class ChecksumThreads {
     return new ChecksumThreads(logs, threads - 1, chunkBytes)
   }
 
+  /**
+   * Returns the headers of the batches that the workers have verified in a file, or undefined if
+   * they were not given that file at this size.
+   */
   #ahead(path: string, size: number): VerifiedHeaders | undefined {
     const isPlanned = (log: PlannedLog): boolean => log.path === path && log.size === size
     const known = this.#chunks && this.#logs.some(isPlanned) && this.#chunks.batches(path)

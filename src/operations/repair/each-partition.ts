@@ -121,6 +121,8 @@ export async function repairEach<O extends RepairOptions>(
   const report = async (): Promise<void> => {
     logDirs.locked?.renameDrafts()
     for (const { index, target, result, notes } of unreported.splice(0)) {
+      // A deferred write of this partition has failed, which is reported at the end in place of its
+      // result.
       if (logDirs.failureOf(target.dir) !== undefined) continue
       for (const text of notes) options.onLoss?.(text)
       try {
@@ -201,6 +203,8 @@ export async function repairEach<O extends RepairOptions>(
     await stopped
   }
   if (!('length' in results)) return results
+  // A partition whose deferred write has failed gets that error in place of its result, unless it
+  // has an error already.
   return results.map((result, i) => {
     const failure = logDirs.failureOf(targets[i]?.dir ?? '')
     if (failure === undefined || 'error' in result) return reported.get(i) ?? result

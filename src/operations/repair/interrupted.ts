@@ -34,6 +34,8 @@ export function writtenSinceInterruption(
     const entry = entries.get(name)
     const path = presentPath(fs, join(dir, name))
     const size = fs.stat(path)?.size
+    // The command did not change this segment. It must be the last segment that the manifest
+    // records (`after`), at the recorded size, or an earlier one.
     if (entry === undefined)
       return name === after?.file ? size === after.size : name < (after?.file ?? '')
     // The result of another compaction may be the only copy of segments that the backup does not have.
@@ -41,6 +43,7 @@ export function writtenSinceInterruption(
       ? undefined
       : fs.stat(join(dir, name + SWAP_SUFFIX))
     if (swap !== undefined && swap.size !== sizesAfter[name]) return false
+    // A segment may be gone only if the backup has it from its first byte on.
     if (size === undefined) return entry.from === 0
     return size === sizesAfter[name] || hasOnlyKeptBytes(fs, { path, backupDir }, entry)
   }

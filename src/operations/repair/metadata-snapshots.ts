@@ -98,6 +98,7 @@ export function repairSnapshots(
 ): RepairFinding[] {
   const { dir, displayPath } = target
   const own = snapshotsIn(fs, dir)
+  // Only the snapshots after the newest intact one need a repair.
   const damaged = own.slice(own.findLastIndex(({ file }) => isSoundSnapshot(fs, file)) + 1)
   if (damaged.length === 0 && (basename(dir) !== METADATA_DIR_NAME || !lacksStart(fs, dir)))
     return []
@@ -150,7 +151,10 @@ function findSnapshot(
     const other = copyAt(from.fs, from.dir)
     const ids = new Set([own, other].flatMap(({ meta }) => meta?.clusterId ?? []))
     const [newer = own, older = other] = newestFirst([own, other])
+    // A copy from another cluster, or with a conflicting history, is not used.
     if (ids.size > 1 || findConflict(newer, older, () => false) !== undefined) return []
+    // A snapshot fits if it is not below this log's start, and lies either in the part that both
+    // logs share or at or beyond this log's end.
     const common = findDivergence(own, other) ?? own.endOffset
     return other.snapshots
       .filter(

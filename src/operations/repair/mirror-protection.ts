@@ -24,6 +24,8 @@ function isInKeepingMirror({ dir }: RepairTarget, { fs }: RepairOptions): boolea
   const [logDir, topic] = [dirname(dir), parsePartitionDir(basename(dir))?.topic]
   if (topic === OFFSETS_TOPIC || !keepsDeletedRecords(fs, logDir, topic)) return false
   const { isComplete = null, topics = [] } = readMirrorState(fs, logDir) ?? {}
+  // If the mirror's state does not say whether it is complete, its list of topics is not relied on,
+  // and every topic is protected.
   return isComplete === null || topics.some((each) => each.topic === topic)
 }
 

@@ -61,11 +61,15 @@ export function judgePlan(
   losses: WriterLosses | undefined,
 ): TrialResult & { readonly unrequested: UnrequestedLosses } {
   const snapshotEndOffset = loaded && snapshotCoveredOffset(trial.fs, dir)
+  // A cut is recovery's removal of the end of a log. It needs no consent if the user asked for it,
+  // or if the repair changes no `.log` file.
   const isCutWanted = loaded === undefined || isWanted === true
   // A log start that moves exactly to the end of a loss has passed it only if it also passed intact
   // offsets on the way.
   const isPassed = ({ from, to }: Absence): boolean =>
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
+  // A range of lost offsets (an `Absence`) needs no consent if the log start has passed it, a KRaft
+  // snapshot covers it, or the user has asked for its removal.
   const needsConsent = (each: Absence): boolean =>
     !isPassed(each) && each.to > (snapshotEndOffset ?? 0n) && names?.(each) !== true
   const { logs, plannedLosses } = trial.judge({

@@ -72,6 +72,8 @@ function countRecords(
       event !== undefined && event.kind !== 'tail';
       event = pass.next()
     ) {
+      // A gap that a mirror has filled with placeholders has no records. Any other event that is
+      // not a batch makes the count unknown.
       if (event.kind === 'gap' && event.isFilled === true) continue
       if (event.kind !== 'batch') return null
       count += event.count ?? [...event.records()].length

@@ -370,6 +370,7 @@ function buildPlan(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
+  // The trial changes the lock file only if an earlier writer has left one behind.
   const followsFailedWriter = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
   // If the work has nothing to do and all changes are routine, the partition is not touched.
   const isLeftUntouched =
@@ -386,6 +387,9 @@ function buildPlan(
     ...changedFile(target, change),
     ...(work.isRoutine?.(change, context) === true && { isRoutine: true as const }),
   }))
+  // The log counts as recovered if opening it lost data, or if `recover` has repaired it or found
+  // signs of a crash. Such a log may end earlier than its clients think, as may one that the repair
+  // shortens, so its open transactions are reported.
   const isRecovered =
     loadFindings.some(({ isLoss }) => isLoss) ||
     (work.command === 'recover' &&
@@ -417,6 +421,8 @@ function buildPlan(
   const isSideOnly = (): boolean => giveUp === undefined && changesOnlySideFiles(facts)
   const { command, createsDirectory } = work
   const makesBackup = options.backup && !dryRun
+  // A repair that accepts lost offsets (`giveUp`) always gets a backup of all its changes. Any
+  // other gets one only if its changes need it.
   const backedUpChanges =
     makesBackup && giveUp === undefined && changes.length > 0
       ? changesToBackUp(plan, changes, context, options.backupDir)
@@ -446,6 +452,7 @@ function applyPlan(
   // Accepting a loss counts as work even without changes, because the mark of an accepted gap may
   // change only the time of a file.
   const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
+  // Nothing is written in a dry run, which has no permit, or if there is nothing to do.
   if (permit === undefined || (changes.length === 0 && !givesUp && !plan.followsFailedWriter))
     return undefined
   options.beforeChange?.()

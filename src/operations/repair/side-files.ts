@@ -290,6 +290,8 @@ export function ensureTopicId(
   }
   const unknown = [...lacking].filter(([, { known }]) => known === undefined)
   const [[topic, target] = []] = unknown
+  // No topic's id is unknown, so the flag is not needed. It is refused only if some topic lacks its
+  // file and none of them has this id.
   if (target === undefined) {
     const [[other, { displayPath = '', known } = {}] = []] = lacking
     const isRight = [...lacking.values()].some((each) => each.known === topicId)
@@ -299,12 +301,15 @@ export function ensureTopicId(
       `"${repairCommand('reindex', displayPath)}" finds it`,
     )
   } else if (unknown.length > 1) {
+    // Several topics have an unknown id, so it is not clear which one is meant.
     const topics = unknown.map(([name]) => name).join(', ')
     refuse(
       `an id belongs to one topic, but several lack theirs: ${topics}`,
       noTopicIdHint(target.displayPath).hint,
     )
   } else {
+    // Exactly one topic has an unknown id. It gets the given one, unless that belongs to another
+    // topic.
     const beside = topicIdsBeside(fs, target.dir, (each) => each !== topic)
     const known = [{ topic: METADATA_TOPIC, id: METADATA_TOPIC_ID }, ...beside]
     const other = known.find(({ id }) => id === topicId)

@@ -33,6 +33,9 @@ export function writtenSince(
   if (overlapping !== undefined) return overlapping
   if (manifest.sizesAfter !== undefined && isBackupUnfinished(fs, backupDir))
     return writtenSinceInterruption(fs, place, manifest)
+  // `after` is the last segment that the command left, with its size, and `sizesAfter` has the size
+  // that it left of each changed segment. The log must still end there. An empty name means that no
+  // segment is left.
   if (after !== undefined) {
     const size = newest === undefined ? undefined : sizeOf(newest)
     if (newest !== after?.file || size !== after?.size) return newest ?? ''
@@ -80,6 +83,8 @@ function overlappingSegment(
   logs: readonly string[],
 ): string | undefined {
   for (const [file, size] of Object.entries(sizesAfter)) {
+    // A segment that the command left is gone. The segment before it has taken over its offsets if
+    // it now reaches beyond the gone segment's base offset.
     const at = countWhile(logs.length, (n) => (logs[n] ?? '') < file)
     if (size === null || logs[at] === file) continue
     const earlier = logs[at - 1]

@@ -68,6 +68,10 @@ export class LogCopy implements RepairTarget {
   readonly dir: string
   readonly displayPath: string
   readonly node: RepairTarget['node']
+  /**
+   * A log start offset that overrides the checkpointed one, as when other replicas show a later
+   * one.
+   */
   readonly keptStartOffset: bigint | undefined
   readonly bases: readonly bigint[]
   readonly topicId: string | undefined

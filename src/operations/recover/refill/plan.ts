@@ -2,6 +2,10 @@
  * Plans the refill of one partition for `recover --from`. It finds the holes of the damaged log,
  * which are the places where batches are damaged or missing, and chooses batches from other copies
  * of the partition to fill them.
+ *
+ * A hole has the offsets `from` to `to` and the damaged bytes `position` to `end`. Its `Fill` has
+ * the `runs` of batches to copy, the offsets that are still `lacking`, and those that the source
+ * has `omitted` on purpose. A `PlacedBatch` is an intact batch with its position in its log.
  */
 import { basename, dirname, join } from 'node:path'
 import { firstAbove } from '../../../base/collections/binary-search.ts'
@@ -64,6 +68,8 @@ export function planRefill(
   const given = named.filter((other) => !isMirrorsOwn(log, other))
   const others = given.filter((other) => identityProblem(log, other) === undefined)
   let survey = new LogSurvey(log)
+  // A lone batch adjoins no other, so only another log can show that its offsets are wrong. The log
+  // is then surveyed again, with such batches as damage.
   const misplaced = survey.loneBatches.filter((lone) => isMisplaced(lone, others))
   if (misplaced.length > 0)
     survey = new LogSurvey(
@@ -77,11 +83,15 @@ export function planRefill(
   const filler = new HoleFiller(examined, others, holes.filter(needsFilling))
   const all = holes.filter(needsFilling).map((hole) => {
     const fill = filler.fill(hole)
+    // The rest of the segment holds markers that an earlier repair put in place of lost ones. The
+    // original batches replace those too.
     const replacesMarkers = hole.hasPlaceholders === true && fill.runs.length > 0
     return replacesMarkers ? { ...fill, end: log.sizeOf(hole.segment) } : fill
   })
   const lacking = OffsetSet.of(all.flatMap((fill) => fill.lacking)).ranges()
   const falseEpochs: PlacedBatch[] = []
+  // A batch with a doubtful leader epoch is replaced if another log has the same batch with a
+  // different, plausible epoch.
   for (const batch of survey.doubtedEpochs) {
     const fill = withOthersEpoch(batch, others)
     if (fill === undefined && batch.hasFalseEpoch) falseEpochs.push(batch)
@@ -132,6 +142,7 @@ function isMirrorsOwn(log: LogCopy, other: LogCopy): boolean {
   return topic === OFFSETS_TOPIC && other.topicId !== log.topicId && isInMirror(other)
 }
 
+/** Lowers the cleaner's checkpoint if a fill brings batches that are less compacted. */
 function rewindCleaner(fs: FileSystem, { dir }: LogCopy, fills: readonly Fill[]): void {
   const [offset] = fills.flatMap(({ cleanedTo }) => cleanedTo ?? [])
   if (offset === undefined) return

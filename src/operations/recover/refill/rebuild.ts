@@ -2,6 +2,10 @@
  * Plans how `recover --from` rebuilds a partition directory that is gone or emptied. Nothing is
  * left with which the sources could be compared, so the best source becomes the model, and the
  * whole log is treated as one hole to fill from it.
+ *
+ * The `isr` of a source is `in`, `out`, or `unknown` as for a mirror or a backup. The `election` of
+ * the lost replica is `ineligible` if it could not have become the leader. A log's `expectedLog` is
+ * what its side files say that it held, and `cleanedTo` is the cleaner's checkpoint.
  */
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../../base/bytes/limits.ts'
@@ -112,6 +116,8 @@ export function planRebuild(
     isEndEmpty && fill.lacking.length === 0
       ? [{ ...place, segment: to, runs: [], lacking: [], omitted: [] }]
       : []
+  // A mirror or a backup that begins above the lost log's known start may lack its first records,
+  // which is reported.
   const isStartOpen =
     model.isr === 'unknown' && !outline.isTiered && from > remains.expectedLog.logStartOffset
   const problems = [
@@ -164,8 +170,12 @@ function outlineOf(
       : lowest(to, other.expectedLog.logDirState?.highWatermark ?? 0n)
   }
   const inSync = others.find(({ isr }) => isr === 'in')
+  // A lost replica that was not in sync may have had records that were never committed, so no more
+  // is required than an in-sync replica has.
   const provenEnd =
     election === 'ineligible' && inSync !== undefined ? lowest(ownEnd, endOf(inSync)) : ownEnd
+  // The criteria are, in order: how much of the proven range a source has, not being out of sync,
+  // having no damage, being in sync, the earliest start, and the latest end.
   const [model] = ranked(others, [
     (each) => lowest(endOf(each), provenEnd),
     (each) => each.isr !== 'out',
@@ -218,6 +228,7 @@ function writeSideFiles(
       epochsPath,
       encodeCheckpoint(model.epochs.map(({ epoch, startOffset }) => [epoch, startOffset])),
     )
+  // The epochs below the log start are dropped. A tiered log keeps them for its remote segments.
   if (!isTiered) LeaderEpochs.open(fs, epochsPath).truncateFromStart(highest(from, logStartOffset))
   else if (model.expectedLog.snapshots.includes(from)) {
     // Only this snapshot has the producers and open transactions of the remote segments.

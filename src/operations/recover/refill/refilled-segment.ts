@@ -73,6 +73,9 @@ export class RefilledSegment implements FileContents {
       return segment
     }
     for (const [base, own] of Map.groupBy(fills, ({ segment }) => segment)) {
+      // The segment in which these fills begin is rewritten if it loses damaged bytes, must be
+      // created although it may stay empty, or gets batches. Otherwise the fills only add later
+      // segments.
       const changes = own.some(
         ({ position, end, runs, omitted }) =>
           end > position ||
@@ -83,6 +86,7 @@ export class RefilledSegment implements FileContents {
       const keepUpTo = (end: number): void => {
         if (!changes) return
         const segment = segmentAt(base)
+        // The old bytes land at another position than they had, so the old indexes no longer fit.
         if (end > kept && segment.size !== kept) segment.fitsIndexes = false
         segment.#add({ replica: log, segment: base, position: kept, bytes: end - kept })
       }
@@ -133,6 +137,10 @@ export class RefilledSegment implements FileContents {
     this.size += piece.bytes
   }
 
+  /**
+   * Opens the new content for reading. A read throws StorageIoError if a source file has become
+   * shorter.
+   */
   open(): ReturnType<FileContents['open']> {
     const pieces = this.#pieces
     let current: { readonly piece: Piece; readonly file: OpenFile } | undefined

@@ -46,6 +46,7 @@ export class Remains {
     const agree = (from: number, to: number): boolean =>
       left.subarray(from, to).equals(buffer.subarray(from, to))
     const crcAt = magic < MAGIC_VALUE_V2 ? LEGACY_CRC_POSITION : CRC_POSITION
+    // Either the checksum or all the bytes that it covers identify the batch.
     if (agree(crcAt, crcAt + CRC_BYTES) || agree(crcAt + CRC_BYTES, size)) return 'same'
     if (left.length < LOG_OVERHEAD_BYTES) return agree(0, left.length) ? 'cut' : undefined
     // A different checksum between matching fields means a different batch, because damage seldom
@@ -58,6 +59,7 @@ export class Remains {
       agree(PRODUCER_ID_POSITION, RECORDS_COUNT_POSITION) &&
       crc.some((byte) => byte !== crc[0])
     if (isOther) return 'other'
+    // Otherwise the same base offset and size are taken as proof.
     return agree(0, LOG_OVERHEAD_BYTES) ? 'same' : undefined
   }
 

@@ -76,8 +76,16 @@ export class LogSurvey {
   #lastOriginal: PlacedBatch | undefined
   /** The epoch that `leader-epoch-checkpoint` has for the last batch. */
   #checkpointedEpoch: number | undefined
+  /**
+   * The number of batches since the leader epoch last changed, in the batches or in the checkpoint.
+   */
   #sinceChange = 0
+  /**
+   * The last batch, if it does not adjoin the one before it. It is lone unless the next batch
+   * adjoins it.
+   */
   #lone: LoneBatch | undefined
+  /** The latest damaged bytes that are not yet part of a gap. */
   #damage: DamagedSegmentBytes | undefined
   /** The number of gaps whose `after` has been set. */
   #closedGapCount = 0
@@ -105,6 +113,7 @@ export class LogSurvey {
   #take(batch: PlacedBatch): void {
     const from = this.#nextOffset
     const skipsOffsets = batch.baseOffset > from
+    // Offsets that are skipped inside a segment without any damage were removed on purpose.
     if (batch.isRewritten || (skipsOffsets && this.#damage === undefined)) {
       this.lastRewritten = batch.segment
     }
@@ -121,6 +130,7 @@ export class LogSurvey {
     if (!batch.view.isControl || !isPlaceholder(batch.view)) this.#lastOriginal = batch
   }
 
+  /** Adds the candidate in `#lone` to `loneBatches`, if it lies next to the latest gap. */
   #keepLone(): void {
     const [lone, gap] = [this.#lone, this.gaps.at(-1)]
     if (lone !== undefined && (gap?.before === lone.batch || gap?.after === lone.batch)) {
@@ -157,6 +167,7 @@ export class LogSurvey {
       this.#damage === undefined &&
       this.#last?.segment === this.#segment &&
       this.#last !== this.#lastOriginal
+    // The segment ends in markers that replace lost ones, so the gap begins before them.
     if (hasPlaceholders) this.#last = this.#lastOriginal
     const [segment, before, damage] = [this.#segment, this.#last, this.#damage]
     const position = before?.segment === segment ? before.position + before.size : 0

@@ -25,6 +25,8 @@ export function undoGaps(
   logStartOffset = 0n,
 ): Pick<RepairResult, 'findings' | 'isStillDamaged'> {
   const [firstBase = 0n] = segmentBases(fs, dir)
+  // These are the segments that the backup puts back before the present first one. `kept` names the
+  // file with a segment's saved bytes, and is null if none were saved.
   const returning = files
     .filter(({ file, sizeBefore }) => file.endsWith(LOG_SUFFIX) && sizeBefore !== null)
     .map(({ file, kept }) => ({ base: offsetOfFileName(file) ?? 0n, kept }))
@@ -32,6 +34,8 @@ export function undoGaps(
   const followingBases = following?.flatMap((name) => offsetOfFileName(name) ?? [])
   const findings = returning.flatMap(({ base, kept }, i) => {
     const to = returning[i + 1]?.base ?? firstBase
+    // A restored segment ends where its successor began (`following`). If the manifest does not
+    // list those, the end is read from the saved batches.
     const end =
       followingBases !== undefined || kept === null
         ? followingBases?.find((each) => each > base)

@@ -33,6 +33,8 @@ export function updateLaterBackup(
     const text = `${JSON.stringify({ ...manifest, after, files }, null, 2)}\n`
     replaceFile(fs, join(backupDir, BACKUP_MANIFEST_NAME), Buffer.from(text))
   }
+  // These are the names under which the two backups have saved `leader-epoch-checkpoint`. Unless
+  // both have, only the log end (`after`) is updated.
   const [restored, outdated] = [restoredBackup.manifest, manifest].map(keptEpochsOf)
   if (restored === undefined || outdated === undefined) return write(manifest.files)
 

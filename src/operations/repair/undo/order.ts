@@ -31,6 +31,8 @@ export function findFirstToUndo(
   const canRestore = ({ backupDir, manifest }: Backup): boolean =>
     writtenSince(fs, { dir, backupDir }, manifest) === undefined
   const first = later.find(canRestore)
+  // If no later backup can be restored, none is in the way. If `backup` itself cannot be restored
+  // now, the newest one that can must go first.
   if (first === undefined || !canRestore(backup)) return first
   const isInTheWay = (each: Backup): boolean =>
     !mayFollow(fs, backup, each.manifest) && (isIncomplete || buildsOn(fs, each, backup.manifest))
@@ -49,6 +51,10 @@ export function expectingEndOf(
   return later.filter((each) => expectsEnd(each.manifest, backup) && !buildsOn(fs, each, backup))
 }
 
+/**
+ * Whether the second repair has changed the segment that the first backup records as the log's last
+ * one (`after`), or a later segment.
+ */
 function expectsEnd({ after }: BackupManifest, { files }: BackupManifest): boolean {
   return files.some(({ file }) => file.endsWith(LOG_SUFFIX) && file >= (after?.file ?? ''))
 }

@@ -1,7 +1,9 @@
 /**
  * The work of the `restore` command for the backup of a repair: it undoes the repair, by putting
  * back the files that the backup has saved. A backup is a directory with a manifest, which lists
- * each changed file with its previous size and the saved byte ranges.
+ * each changed file with its previous size and the saved byte ranges. Such a range is called a
+ * piece. Its `kept` field names the file in the backup that holds its bytes, and is null if they
+ * need no file and are restored as zeros.
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
@@ -394,6 +396,8 @@ function changeOf(
 ): ChangedFile {
   const size = fs.stat(join(dir, name))?.size ?? null
   const from = pieces[0]?.from ?? 0
+  // The change is described from the restore's point of view. `from` is the first byte that the
+  // repair changed, and `sizeBefore` is the size that the file gets back.
   const change =
     sizeBefore === null
       ? 'removed'
