@@ -50,7 +50,6 @@ export function startOfLastRecords(log: ListedLog, counted: CountedRecords): big
       new PartitionWalk(context, { read, bases, startOffset, toSegment, doubtsBelow: MAX_INT64 })
     let count = 0
     for (const startOffset of [...starts, first]) {
-      //
       count = 0
       visitCounts(walk('headers', startOffset), startOffset, counted, (batchCount) => {
         count += batchCount

@@ -167,6 +167,8 @@ export class HeaderCheck {
     if (found !== undefined || leftOut === undefined) return found
     const { baseOffset, lastOffset } = claim
     const isInDoubt =
+      // The batch overlaps the rejected one, and would also fit after it. There is no doubt if it
+      // ends exactly at the newest snapshot.
       baseOffset <= leftOut.lastOffset &&
       leftOut.lastOffset + lengthOf(claim) < this.offsetLimit(place) &&
       lastOffset + 1n !== this.#around.snapshots.at(-1)
@@ -197,6 +199,7 @@ export class HeaderCheck {
     const next = bases[log + 1]
     const first = before.nextOffset > segment ? before.nextOffset : segment
     const isInSegment = next === undefined || lastOffset < next
+    // This is the usual case: the batch follows without a gap, and stays in its segment.
     if (baseOffset === first && lastOffset >= first && isInSegment) return undefined
     const problem = (kind: OffsetProblem['kind'], why: string): OffsetProblem => ({
       kind,
@@ -214,6 +217,8 @@ export class HeaderCheck {
       if (!this.#fs.exists(logs[log + 1] ?? '')) return undefined
       return problem('next-segment', `reach into the next segment, which begins at ${next}`)
     }
+    // The batch follows a gap. If it overlaps later batches, they decide which side is false. Even
+    // if they favour this one, it is in doubt if it would also fit before the next.
     if (this.#later.anyBeginsUpTo(lastOffset, log, end)) {
       if (offsetsContradict(claim, first, this.#later.after(log, end)))
         return problem('contradicted', 'contradict the batches after it')
@@ -221,6 +226,7 @@ export class HeaderCheck {
       const isInDoubt = limit <= lastOffset && first + lengthOf(claim) <= limit
       return isInDoubt ? doubt(claim, `the next batch, which begins at ${limit}`) : undefined
     }
+    // The last batch of the log has no later ones, so only the newest snapshot can contradict it.
     const isEnd = before.isAdjacent && this.#wouldEndLog(claim, first)
     if (!isEnd || this.#later.after(log, end).length > 0) return undefined
     return problem('contradicted', 'contradict the producer snapshot at the log end')
@@ -255,6 +261,7 @@ export class HeaderCheck {
     const { baseOffset, lastOffset } = claimOf(batch)
     const first = expected > segment ? expected : segment
     const flipped = BigInt.asUintN(64, baseOffset ^ first)
+    // More than one bit differs.
     if ((flipped & (flipped - 1n)) !== 0n) return undefined
     const after = first + lastOffset - baseOffset + 1n
     const [next] = this.#later.after(log, end)
@@ -271,6 +278,7 @@ export class HeaderCheck {
     const { epochs } = this.#around
     const epoch = batch.partitionLeaderEpoch
     const next = epochs[this.#begunEpochCount]
+    // The epoch is that of the previous batch, and the checkpoint begins no new one here.
     if (epoch === this.#epoch && (next === undefined || next.startOffset > batch.baseOffset)) {
       return undefined
     }
@@ -334,6 +342,8 @@ function offsetsContradict(
   const lengths = all.map(lengthOf)
   // A batch that stays scores more than all exact fits together.
   const kept = all.length + 1
+  // `values[n]` is the best score of the batches after `all[n]` if that one stays. `best` computes
+  // it for `all[from]`, with the next batch chosen from the index `first` on.
   const values: number[] = []
   const best = (from: number, first: number): number => {
     let most = 0
@@ -348,6 +358,7 @@ function offsetsContradict(
   for (let at = all.length - 1; at > 0; at--) values[at] = best(at, at + 1)
   const gap = batch.baseOffset - expected
   const withIt = kept + (gap === 0n ? 1 : 0) + (values[1] ?? 0)
+  // This forbids the batch in question, which is `all[1]`.
   values[1] = -Infinity
   return best(0, 1) > withIt
 }
@@ -371,12 +382,15 @@ function rightEpoch(
   if (epoch === (listed ?? before)) return undefined
   const batches = later()
   const next = batches.flatMap((batch) => batch.epoch ?? [])
+  // The checkpoint begins another epoch at this batch, and the next batch confirms that.
   if (listed !== undefined && next[0] === listed) return listed
   if (epoch === before) return undefined
   const [firstListed] = known
   // A broker forgets the epochs below the log start offset, whose batches may still be in their segment.
   const isForgotten =
     firstListed === undefined || (baseOffset < firstListed.startOffset && epoch < firstListed.epoch)
+  // The epoch is too high if more of the later batches fit without it. For the last batch, it is
+  // too high if the checkpoint should list it and does not.
   const isTooHigh =
     next.length > 0
       ? mostRising(next, before ?? 0) > mostRising(next, epoch)
@@ -387,6 +401,8 @@ function rightEpoch(
     first !== undefined &&
     epochBegunAt(known, first.baseOffset) === epoch &&
     epoch !== firstListed?.epoch
+  // The epoch is false if it decreases, is too high, or begins only at a later batch according to
+  // the checkpoint.
   if (epoch >= (before ?? 0) && !isTooHigh && !beginsLater) return undefined
   const right = before ?? next.find((each) => each >= 0) ?? known.at(-1)?.epoch
   return right === epoch ? undefined : right

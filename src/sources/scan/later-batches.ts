@@ -104,6 +104,7 @@ export class LaterBatches {
     passUpTo(run, position)
     this.#fill(log, run)
     const [first] = run.batches
+    // If all the following batches are in this file and rise, the first one has the lowest offset.
     if (first !== undefined && run.batches.length >= MAX_BATCHES && run.risesFrom <= position) {
       return first.baseOffset <= offset
     }

@@ -154,6 +154,8 @@ export class PartitionListing extends ForwardingFileSystem {
     // Nearly every segment has a record, so a read of `maxRecords` records needs no more segments
     // than that.
     const last = Math.min(indexOf(to), first + maxRecords - 1)
+    // The names of segment files sort like their offsets, so the range is a comparison of names.
+    // `high` is exclusive, and `active` is the last segment.
     const [low, high, active] = [Math.max(first - 1, 0), last + 2, logs.length - 1].map(stemAt) as [
       string,
       string,
@@ -184,6 +186,8 @@ export class PartitionListing extends ForwardingFileSystem {
     const hasRoom = this.#pinned.pin(added)
     for (const path of added) {
       const stat = this.#pinned.pinnedStat(path)
+      // A pinned file must be the one that was seen. A file that was not pinned although there was
+      // room must still exist.
       if (stat ? !this.#isAsSeen(basename(path), stat) : hasRoom && !this.current.exists(path))
         this.outdate()
     }
@@ -280,6 +284,7 @@ export class PartitionListing extends ForwardingFileSystem {
     const seen = isOutside && name !== this.logNames.at(-1) ? this.#seenLogs.get(name) : undefined
     if (seen !== undefined) return seen
     const stat = this.below.stat(path)
+    // A file that is gone outdates the listing only if it belongs to a segment.
     if (stat === undefined ? SEGMENT_FILE.test(name) : !this.#isAsSeen(name, stat))
       this.#isOutdated = true
     return stat

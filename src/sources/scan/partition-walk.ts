@@ -168,6 +168,7 @@ export interface PartitionWalkOptions {
    * one value fits. The log must not be followed.
    */
   readonly corrects?: boolean | undefined
+  /** Whether missing offsets between two segments come as `gap` events. */
   readonly reportsGaps?: boolean | undefined
   /**
    * Whether the walk may be resumed after its end, and then sees what was appended to its last
@@ -346,6 +347,8 @@ export class PartitionWalk {
         if (!this.#advance()) return undefined
         continue
       }
+      // No intact batch is here. The bytes are a batch with only a false size, a torn tail, or
+      // damage to skip, which is tried in that order.
       const corrected = this.#withRightSize(event, log)
       if (corrected !== undefined) return corrected
       if (event.kind === 'unreadable' && event.isTail) return this.#tail(event)
@@ -416,6 +419,8 @@ export class PartitionWalk {
   skip(range: WalkedRange): Batch | undefined {
     const { files, last, nextOffset } = range
     const { toSegment = MAX_INT64 } = this.#options
+    // The range must begin where this walk is, at the same wanted offset, and cover the same
+    // segments, without reaching into the next one.
     const fits =
       comparePositions(range.from, this.at) === 0 &&
       highest(range.startOffset, this.#minOffset) === this.wantedOffset &&
@@ -471,9 +476,12 @@ export class PartitionWalk {
     if (problem !== undefined) {
       const isDoubt = problem.kind === 'doubt'
       if (!isDoubt) this.#leftOut = { claim, end: log.position }
+      // False offsets are reported unless the batch lies before the start both by its claim and by
+      // its neighbours.
       if (!isBelowStart || !this.#endsBeforeStart(log)) return this.#falseOffsets(problem, log)
       if (!isDoubt) return undefined
     }
+    // A batch below the start is passed silently, but only if its offsets rise.
     if (isBelowStart && lastOffset >= this.#minOffset) {
       this.#raiseMinOffset(lastOffset)
       return undefined
@@ -496,6 +504,10 @@ export class PartitionWalk {
     return limit <= this.#startOffset
   }
 
+  /**
+   * Returns the `damage` event for a batch whose offsets are false or in doubt. A false batch is
+   * corrected or skipped, and one in doubt is delivered after its `doubted` event.
+   */
   #falseOffsets({ kind, text }: OffsetProblem | OffsetDoubt, log: LogWalk): WalkEvent {
     const { batch, batchPosition: position, position: end } = log
     const error = new CorruptBatchError(`a batch's ${text}`, {
@@ -536,6 +548,10 @@ export class PartitionWalk {
     return { kind: 'damage', error }
   }
 
+  /**
+   * Returns the `damage` event for a batch in which only the size is false, and queues its
+   * correction; undefined if the batch is not corrected.
+   */
   #withRightSize(event: DamagedBatch | UnreadableRange, log: LogWalk): WalkEvent | undefined {
     if (this.#options.corrects !== true) return undefined
     const { position, end, problem } = event
@@ -546,6 +562,7 @@ export class PartitionWalk {
     return this.#corrected(correction, position, problem.error)
   }
 
+  /** Like `#withRightSize`, for a false base offset. */
   #withRightOffset(batch: Batch, error: CorruptBatchError, end: number): WalkEvent | undefined {
     if (this.#options.corrects !== true) return undefined
     const place = { segment: this.#base, end }
@@ -554,6 +571,9 @@ export class PartitionWalk {
     return this.#corrected(withOffset(batch, offset, end), batch.place.position ?? 0, error)
   }
 
+  /**
+   * Queues the `corrected` event and the batch, and returns the `damage` event that precedes them.
+   */
   #corrected(correction: CorrectedBatch, position: number, error: CorruptBatchError): WalkEvent {
     const { batch, end } = correction
     this.#position = end
@@ -656,6 +676,8 @@ export class PartitionWalk {
     const before = { nextOffset, isAdjacent: this.#knownTo === batchPosition, leftOut }
     const found = this.#headers.offsetProblemOrDoubt(claim, place, before)
     if (found?.kind !== 'doubt') return found
+    // A doubt is reported only if the caller has asked for it, and only once, because the batch is
+    // read again after the report.
     const isWanted = doubtsBelow !== undefined && nextOffset < doubtsBelow
     return isWanted && batchPosition !== this.#doubtedAt ? found : undefined
   }
@@ -663,6 +685,8 @@ export class PartitionWalk {
   /** Returns the range of offsets that the next batch of the current segment can have. */
   #bounds(): OffsetBounds {
     const first = this.#minOffset
+    // A segment's offsets normally lie within 31 bits of its base. If this one has already exceeded
+    // that, any offset is possible.
     const usual = this.#base + BigInt(MAX_OFFSET_DELTA)
     const most = first > usual ? MAX_INT64 : usual
     const next = this.#bases[this.#index + 1]
@@ -686,6 +710,8 @@ export class PartitionWalk {
     const next = this.#bases[this.#index + 1]
     const { toSegment } = this.#options
     if (next === undefined || (toSegment !== undefined && next >= toSegment)) return false
+    // Missing offsets count as a gap only if the segment ends with an accepted batch, or is empty.
+    // Otherwise they may be in its damaged or unread bytes.
     const isGap = this.#knownTo === this.#position && this.#minOffset < next
     if (isGap && this.#options.reportsGaps === true)
       this.#waiting.push({ kind: 'gap', from: this.#minOffset, to: next })

@@ -75,6 +75,7 @@ function isOrdinary(batch: RecordBatch): boolean {
   if ((attributes & CODEC_BITS) >= COMPRESSION_TYPES.length) return false
   if (count <= 0 || delta < 0 || count > delta + 1) return false
   if (batch.partitionLeaderEpoch < 0) return false
+  // The high half of the producer id has its sign, and so shows whether there is an id.
   const high = batch.int32(PRODUCER_ID_POSITION)
   if (high >= 0) {
     return producerEpoch >= 0 && (attributes & CONTROL_BIT) === 0 && baseSequence >= 0

@@ -84,6 +84,7 @@ export function isRewrittenSegment(fs: FileSystem, dir: string, base: bigint): b
     for (const batch of uncheckedHeaders(fs, join(dir, logFileName(base)))) {
       const { count, lastOffset, deleteHorizonMs } = batch
       if (deleteHorizonMs !== undefined) return true
+      // The batch has fewer records than there are offsets since the previous batch.
       if (count !== undefined && count <= Number(lastOffset - nextOffset)) return true
       if (++batches === MAX_PROBED_BATCHES) break
       nextOffset = lastOffset + 1n

@@ -58,6 +58,8 @@ export function searchTime(
   })
   let damage: TimeSearchResult['damage']
   const gaps: TimeSearchResult['gaps'][number][] = []
+  // The last `damage` event. The event after it shows whether the damaged bytes may contain a
+  // match.
   let suspected: TimeSearchResult['damage']
   for (const event of walk) {
     if (event.kind === 'gap' && event.to > startOffset) gaps.push(event)
@@ -103,6 +105,8 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   const { timeIndex, offsetIndex, baseOffset } = segment
   const used = countWhile(timeIndex.usedSlotsBound, (n) => timeIndex.entry(n).timestamp !== 0n)
   const older = countWhile(used, (n) => timeIndex.entry(n).timestamp < timestamp)
+  // `last` is the last time entry that is older than the timestamp, and `before` and `next` are its
+  // neighbours.
   const [before, last, next] = [older - 2, older - 1, older].map((n) =>
     n >= 0 && n < used ? timeIndex.entry(n) : undefined,
   )
@@ -126,6 +130,8 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   for (const batch of headersFrom(segment, walk, from)) {
     hasSeenLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
     if (batch.maxTimestamp >= timestamp && walk.isIntact(batch)) {
+      // An intact batch that is not older contradicts the index, so the search begins at the entry
+      // before.
       if (batch.lastOffset < below) below = from
       break
     }

@@ -111,10 +111,12 @@ function startByHeaders(
     isInOrder = before.baseOffset >= (nextOffset ?? segment.baseOffset)
     nextOffset = before.lastOffset + 1n
   }
+  // The headers do not lead to the batch, so the walk begins without a preceding offset.
   if (walk.fault !== undefined || walk.position !== position || !walk.advance()) return { position }
   const { baseOffset, lastOffset } = claimOf(walk.batch)
   // The search passes a batch that reaches the sought offset only if the index contradicts it.
   if (nextOffset !== undefined && nextOffset > sought) return { position }
+  // The batch overlaps the preceding one, and either may be false.
   if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
   // The preceding batch is no evidence if it overlaps its own predecessor, and it may have had the
   // sought offset.
@@ -148,6 +150,8 @@ function startAfterIntact(segment: LogSegment, position: number, sought: bigint)
     if (event === undefined) break
     if (event.kind !== 'batch') continue
     const { baseOffset, lastOffset } = claimOf(event.batch)
+    // This batch overlaps the last accepted one, which may be the false one, so the start moves
+    // back before that.
     if (baseOffset < nextOffset) start = earlier
     else if (lastOffset < sought && walk.position <= position) {
       earlier = start
