@@ -84,8 +84,8 @@ export class MissingOffsets {
   readonly #expected: ExpectedLog
   readonly #evidence: GapEvidence
   /**
-   * The cached cleanup policy according to all named nodes, on which a topic that was once
-   * compacted still counts as compacted. Gaps are judged by it.
+   * The cached cleanup policy according to all named nodes. A topic that was once compacted still
+   * counts as compacted here. Gaps are judged by this policy.
    */
   #knownPolicy: GapFacts['policy'] | undefined
   #hasGzipped: boolean | undefined
@@ -218,8 +218,8 @@ export class MissingOffsets {
     // cleaner never leaves behind.
     if (verdict.fate === 'removed' || facts.isIndexed)
       return this.#withGzipped({ from, to, where, ...verdict })
-    // A running cleaner has moved its checkpoint past the gap since the first look, so the gap is
-    // judged again with that checkpoint.
+    // A running cleaner may have moved its checkpoint past the gap since the first look. The gap is
+    // then judged again with that checkpoint.
     if (this.#expected.isCleanedByNow(to))
       return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
     // Between files that the user has picked, the offsets may be in a file that was left out. The
