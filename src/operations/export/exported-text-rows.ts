@@ -92,6 +92,7 @@ export class ExportedTextRows {
       isLabelled &&
       hasAt(begin, 0, header.subarray('topic,'.length))
     ) {
+      // The header lacks the column `topic` and begins with `partition`, as in the legacy layout.
       return LEGACY_CSV_LABEL
     }
     // An unfinished file may end anywhere, and after a power failure its first row may be zeros.

@@ -366,6 +366,8 @@ class TypePass implements ExportWriter {
       // unless the wider types hold the record.
       if (!(error instanceof InvalidInputError)) throw error
       if (
+        // Without decoded parts, only a key that is not UTF-8 can change the types. Any other error
+        // would recur, so it is thrown now.
         decodedParts(this.#kinds).length === 0 &&
         typesWithStoredKey(this.types, view) === this.types
       )
