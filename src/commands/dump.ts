@@ -119,6 +119,7 @@ decode other records as "kafkats read" does, and imply --print-data-log.`
       maxBytes: flags['max-bytes'],
       checkIndexes: flags.format === 'kafka',
       decoder:
+        // A decoder for keys or values replaces the automatic decoding of Kafka's internal topics.
         (named.keyDecoder ?? named.valueDecoder) !== undefined && flags.decoder === 'auto'
           ? 'none'
           : internalChoiceOf(flags.decoder),

@@ -136,8 +136,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     // A plain recovery and --from also take a partition whose directory is lost, to report or to
     // rebuild it.
     const takesLost = from !== undefined || (isPlain && salvageDir === undefined)
-    // --take-back first rolls back an unfinished append at each path, and the recovery goes on with
-    // the paths for which `rollBackAt` returns true.
+    // --take-back first removes what killed commands have written at each path. Only the paths at
+    // which a log is left are then recovered.
     const paths = flags['take-back']
       ? argv.filter((path) => rollBackAt(String(path), options, (text) => this.note(text)))
       : argv

@@ -288,8 +288,8 @@ class LogDirSink implements RecordSink {
    */
   create(topic: string, partitions: number): void {
     const names = Array.from({ length: partitions }, (_, n) => partitionDirName(topic, n))
-    // A single partition needs no trial, because no other one can be changed before its own opening
-    // refuses it.
+    // A single partition needs no check by `#check`, because no other one can be changed before its
+    // own opening refuses it.
     if (partitions === 1) this.#writable(partitionDirName(topic, 0))
     // An accepted loss applies to the whole topic, so the partitions that have one are opened here,
     // whether or not they get records.

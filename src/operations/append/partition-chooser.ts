@@ -246,7 +246,8 @@ export class PartitionChooser {
         ? copied.keepsPartitions === true
         : this.#keys?.explaining.length === 0
     // All records return whatever their keys if the topic has no keys and the copy keeps
-    // partitions, or if no hash explains the topic's keys. Otherwise they must be placed on trial.
+    // partitions, or if no hash explains the topic's keys. Otherwise `tryOut` must place them to
+    // find out.
     if (!allReturn && !(await tryOut(preview, this.placing(facts)))) return false
     this.#partitionerOfRest = 'exported'
     return true

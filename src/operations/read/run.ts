@@ -67,8 +67,9 @@ export async function runRead(
 }
 
 /**
- * Decides whether the partitions are read one after the other or merged. `changes` is present if
- * the source reports new records and partitions while it is followed.
+ * Decides whether the partitions are read one after the other or merged. `changes` watches for new
+ * partitions, and is present for a cluster and for log directories in which several topics are
+ * followed.
  */
 function inOrder(
   { sources, changes }: OpenedSelection,
