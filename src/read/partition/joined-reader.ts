@@ -4,7 +4,7 @@
  * checked against the whole log, and a transaction may end in a later file.
  *
  * The log's `placed` lists its files in offset order, and its `whole` presents them as one
- * partition directory.
+ * partition directory, together with the ordinary segments beside them.
  */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'

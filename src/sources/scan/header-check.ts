@@ -342,8 +342,8 @@ function offsetsContradict(
   const lengths = all.map(lengthOf)
   // A batch that stays scores more than all exact fits together.
   const kept = all.length + 1
-  // `values[n]` is the best score of the batches after `all[n]` if that one stays. `best` computes
-  // it for `all[from]`, with the next batch chosen from the index `first` on.
+  // `bestScores[n]` is the best score of the batches after `all[n]` if that one stays. `best`
+  // computes it for `all[from]`, with the next batch chosen from the index `first` on.
   const values: number[] = []
   const best = (from: number, first: number): number => {
     let most = 0

@@ -223,6 +223,8 @@ function verifyV2Records(batch: RecordBatch, report: ReportFinding): number {
   // The check of the batch's header reports an unknown codec.
   if (batch.compressionId >= COMPRESSION_TYPES.length) return batch.count
   const { count, lastOffsetDelta, baseTimestamp } = batch
+  // If no record was removed, the first one has the base timestamp, unless that field holds a
+  // delete horizon.
   const isWhole = count === lastOffsetDelta + 1
   const cursor = batch.cursor()
   let last = -1
