@@ -16,6 +16,11 @@ import { keepingPolicyOf, type RetentionProtection } from './rules.ts'
 const MAX_LARGEST_LOGS = 3
 const LIMITS = ['retention.ms', 'retention.bytes']
 
+/**
+ * A partition and the plan of its pass. A plan with a `spared` field leaves the partition
+ * untouched, and that field gives the reason. `isUnchosen` means that the user named only the
+ * partition's log directory.
+ */
 export interface PlannedRetention {
   readonly target: PartitionPath & Partial<Pick<RetentionTarget, 'rule' | 'isUnchosen'>>
   readonly plan: RetentionOutcome
@@ -26,6 +31,10 @@ export interface KeptLog {
   readonly partition: string
   readonly bytes: number
   readonly oldestSegmentBytes: number
+  /**
+   * The reason: a protection of the topic, an empty `cleanup.policy`, an oldest segment that is not
+   * wholly below the high watermark (`uncommitted`), or limits that remove nothing (`limits`).
+   */
   readonly why: RetentionProtection | 'empty-policy' | 'uncommitted' | 'limits'
 }
 

@@ -32,6 +32,10 @@ export interface RetentionFacts {
   readonly wanted: ConfigProperties
 }
 
+/**
+ * The reasons for protecting a partition. `set-aside` is a stray partition, or one that is moving
+ * between disks.
+ */
 export type RetentionProtection = 'compacted' | 'internal' | 'tiered' | 'set-aside'
 
 export interface RetentionRule {
@@ -87,6 +91,8 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
   if (named === 'topic') return unprotected
   if (isKafkaInternalTopic(topic)) return noLimits('internal', named === 'directory')
   if (facts.isTiered) return noLimits('tiered')
+  // A topic that is only compacted gets no limits. One with `compact,delete` keeps its own, in the
+  // next test.
   if (!parseLogConfig({ 'cleanup.policy': policy }).delete)
     return noLimits('compacted', named === 'directory')
   if (compaction !== undefined) return ownLimits('compacted')

@@ -153,6 +153,7 @@ export function truncatePartition(
 
 /** Returns the messages for the result if the log already ends at or before the goal. */
 function nothingToTruncateNotes(goal: TruncateGoal, endOffset: bigint): readonly string[] {
+  // The goal `to-match` brings its own notes.
   if (goal.kind === 'to-match') return []
   const note = nothingToTruncate(endOffset)
   if (goal.kind !== 'to-epoch') return [note]

@@ -54,6 +54,9 @@ function* verifyBuckets(
   for (const [dir, view] of mounted.views) {
     const { segments } = view.source
     const { links, candidates } = view.log
+    // `candidates` are the remote segments with their offsets, and `links` are the ranges of them
+    // from which the log is put together. `linkEnds` has the offset up to which the log uses each
+    // segment.
     const placed = new Map(candidates.map((each) => [each.remote, each]))
     const linkEnds = new Map(links.map(({ segment, endOffset }) => [segment?.remote, endOffset]))
     for (const [i, segment] of segments.entries()) {
@@ -69,6 +72,8 @@ function* verifyBuckets(
         )
         continue
       }
+      // A segment with all its objects is verified by itself, unless the log uses it up to its end,
+      // in which case the walk has done that.
       const error = remoteSegmentDamage(segment)
       if (error !== undefined) damage.set(error.message, error)
       else if (linkEnd !== segment.facts().lastOffset + 1n)

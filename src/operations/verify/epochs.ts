@@ -118,6 +118,8 @@ export class EpochCheck {
     this.#hasSeenEpoch = true
     const entries = this.#entries
     if (entries === undefined || this.#isMissing) return
+    // This advances to the entry that covers the batch. An epoch may not begin inside a batch,
+    // except for the first entry, which follows the log start offset.
     for (let next = entries[this.#current + 1]; next !== undefined;) {
       if (next.startOffset > lastOffset) break
       if (next.startOffset > baseOffset && this.#current >= 0) {
@@ -140,6 +142,8 @@ export class EpochCheck {
       return
     }
     this.#lastWrong = epoch
+    // The batch has another epoch than the checkpoint has for its offset. Either the checkpoint
+    // lacks that epoch, or it gives the epoch a wrong start offset.
     const listed = entries[countWhile(entries.length, (n) => (entries[n]?.epoch ?? 0) < epoch)]
     if (listed?.epoch !== epoch) {
       const isDropped = (entries[this.#current + 1]?.epoch ?? epoch) < epoch

@@ -397,6 +397,10 @@ export class LogDirCheck implements PlacedLogDir {
     if (this.wasClosed) this.#checkClosed(report, start, recoveryPoint)
   }
 
+  /**
+   * Reports a log start offset above the first segment's base offset that other files still show,
+   * although its checkpoint has lost it.
+   */
   #checkSalvagedStart({ partition, firstBaseOffset }: PartitionReport): void {
     if (!this.isBrokerDir) return
     const offset = this.#salvagedStarts?.get(checkpointName(partition))
@@ -501,6 +505,7 @@ export class LogDirCheck implements PlacedLogDir {
     return this.#isForeign
   }
 
+  /** Makes the comparison for `#checkForeignMetadata`, and reports its finding. */
   #compareIds(): boolean {
     const { metadata } = this
     if (metadata === undefined || metadata.failure !== undefined || mayLackTopics(metadata))

@@ -295,6 +295,8 @@ class LogCheck {
           ? before
           : lastOffset
     const place = { segment: this.#options.baseOffset ?? 0n, end: this.#walk.position }
+    // The neighbouring batches are consulted only if this one does not begin at the expected
+    // offset, or reaches into the next segment. A gap alone is legal.
     if ((before !== undefined && baseOffset !== before) || this.#isBeyondSegment(lastOffset)) {
       const problem = this.#options.headers.offsetProblem(claimOf(batch), place, {
         nextOffset: before ?? 0n,
@@ -415,9 +417,16 @@ class LogCheck {
     this.#options.visitor.unreadableRange(position, end)
   }
 
+  /**
+   * Reports bytes that are no batch. The range's `next` says what the search for the next batch
+   * found: a `batch`, only `zeros` or `nothing` up to the end of the file, or `unknown` if it was
+   * given up.
+   */
   #reportUnreadable(unreadable: UnreadableRange): void {
     const { position, end, problem, next, searchedTo } = unreadable
     if (next === 'batch') this.#end = end
+    // Zeros at the end of a rolled segment stand for lost batches. In the last segment they may be
+    // preallocated space.
     if (next === 'zeros' && this.#options.nextBaseOffset !== undefined) {
       this.#report(
         'L1-lost-range',
@@ -445,6 +454,10 @@ class LogCheck {
     this.#options.visitor.unreadableRange(position, end)
   }
 
+  /**
+   * Reports the range by where it lies: before an intact batch, at the end of a rolled segment, or
+   * at the end of the log, where an incomplete batch is a torn write.
+   */
   #reportLostBytes({ position, end, problem, next }: UnreadableRange): void {
     const bytes = byteRangeText(position, end)
     if (next === 'batch') {

@@ -60,6 +60,8 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
         : replacementHint(dirname(displayPath), best, log),
     )
   }
+  // These are the voters whose copy lacks a topic that has partitions on a disk. A freshly
+  // formatted voter has no copy, and lacks them all.
   const behind = cluster.nodes.flatMap(({ node: { nodeId = -1 }, logDirs }) => {
     if (!log.voters.includes(nodeId)) return []
     const copy = choice.copies.find(({ meta }) => meta?.nodeId === nodeId)
@@ -70,6 +72,7 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
     const lacked = copy?.contents.error === undefined ? lackedBy(copy?.contents.log) : []
     return logDir === undefined || lacked.length === 0 ? [] : [{ nodeId, logDir, copy, lacked }]
   })
+  // Only a majority of such voters could elect one of themselves.
   if (new Set(behind.map(({ nodeId }) => nodeId)).size * 2 <= log.voters.length) return
   for (const { logDir, copy, lacked } of behind) {
     if (copy !== undefined && conflicts.has(copy)) continue

@@ -38,6 +38,8 @@ export function logDirsByNode(source: Source): readonly (readonly string[])[] | 
   const byParent = Map.groupBy(disks, ({ logDir }) => dirname(logDir.dir))
   const hosts = new Map(Array.from(byParent, ([parent, beside]) => [parent, onlyBrokerIn(beside)]))
   const only = onlyBrokerIn(disks)
+  // A disk goes to the first of these that exists: the only broker among all disks, the only broker
+  // in its parent directory, its probable node, its own node, its node id, and a group of its own.
   const nodes = Map.groupBy(disks, (disk) => {
     const host = only ?? hosts.get(dirname(disk.logDir.dir))
     return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.logDir.dir

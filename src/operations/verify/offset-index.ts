@@ -53,6 +53,8 @@ export class OffsetIndexCheck implements LogVisitor {
   }
 
   batch({ batch, position, baseOffset, lastOffset }: SoundBatch): void {
+    // The three cases below are the three legal forms: the last offset of the batch at the entry's
+    // position, that batch's first offset, and the last offset of a later batch.
     const isHere = this.#arriveAt(position)
     const offset = this.#pending?.offset
     if (isHere && offset === lastOffset) {

@@ -161,6 +161,8 @@ export function listPartition(
   for (const { name, kind, base } of orphans) {
     if (logs.has(base)) continue
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
+    // Every index of a lost segment must be kept, but the loss is reported only once, for the
+    // offset index.
     const isOfLost = !isDeleted && missing.isLostSegment(base)
     const isLost = isOfLost && kind === 'offset-index'
     const gzipped = (isAnyGzipped ??= hasGzipped(missing.expected.names))

@@ -191,6 +191,10 @@ class PartitionVerification {
    * again as a gap.
    */
   #hasDamage = false
+  /**
+   * The gaps in the offsets before the batches of the current segment: their number, the number of
+   * missing offsets, and the batch after the first gap.
+   */
   #gaps = { count: 0, offsets: 0n, first: undefined as SoundBatch | undefined }
 
   constructor(
@@ -222,6 +226,8 @@ class PartitionVerification {
     )
     this.#headers = HeaderCheck.ofPartition(fileSystem, task.dir)
     this.#pendingSnapshots = [...files.snapshots]
+    // Snapshots up to the first segment cannot be compared with batches. The one at its base offset
+    // gives the replay its initial state.
     while (this.#pendingSnapshots[0] !== undefined && this.#pendingSnapshots[0] <= startOffset) {
       const offset = this.#pendingSnapshots.shift() ?? 0n
       const entries = this.#readSnapshot(offset)

@@ -429,6 +429,10 @@ export class ProducerReplay {
     ].some((state) => this.#difference(entry, state) === undefined)
   }
 
+  /**
+   * Whether the offset lies below the end of the newest gap, so that batches around it may have
+   * been removed.
+   */
   #mayBeGone(offset: bigint): boolean {
     return this.#gapEnd > 0n && offset < this.#gapEnd
   }
@@ -497,6 +501,8 @@ function comparableFields(
   entry: ProducerSnapshotEntry,
   gapEnd: bigint,
 ): readonly (keyof Producer)[] {
+  // The last batch is compared if both have the same one, or if the log has a later one of the same
+  // epoch after the gap, which the snapshot should have had.
   const isSame = producer.lastOffset === entry.lastOffset && producer.lastOffset >= 0n
   const isNewer = producer.lastOffset > entry.lastOffset && producer.lastOffset >= gapEnd
   if (isSame || (isNewer && producer.producerEpoch === entry.producerEpoch)) {

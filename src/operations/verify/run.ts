@@ -467,6 +467,7 @@ class VerifyRun {
    */
   #forwardFindings(findings: readonly FindingWithCure[], instead: CureOverrides): void {
     for (const { finding, cure } of findings) {
+      // `cure.by` names the command that the remedy runs, `recover` or `reindex`.
       const other = cure?.by && instead[cure.by]
       this.#options.onFinding(withCure(finding, other), other ?? cure)
     }
@@ -564,6 +565,8 @@ class VerifyRun {
     }
     const { kind, baseOffset } = parsed
     const isOfSegment = kind === 'offset-index' || kind === 'time-index'
+    // An offset or time index needs only its own segment, and `partition.metadata` needs none (-1).
+    // Any other file is checked against the whole log.
     const walk = verifyPartition(
       fileSystem,
       {

@@ -53,6 +53,8 @@ export class TimeIndexCheck implements LogVisitor {
   batch({ batch, baseOffset, lastOffset, maxTimestamp }: SoundBatch): void {
     while (this.#next !== undefined && this.#next.offset <= lastOffset) {
       const entry = this.#next
+      // An entry belongs at a batch that raises the largest timestamp. After damage, any batch may
+      // have done so.
       const isRise = maxTimestamp > this.#maxTimestamp || this.#isUncertain
       this.#isLastNotStored = batch.magic === 0 && entry.offset >= baseOffset
       if (entry.offset < baseOffset) {

@@ -129,6 +129,9 @@ export class TxnIndexCheck {
     while (this.#next !== undefined && this.#next.lastOffset < marker.offset) this.#noSuchAbort()
     const entry = this.#next
     if (entry?.lastOffset !== marker.offset) {
+      // The marker has no entry. That is legal if no transaction was open, and proves nothing if
+      // the replayed state is not exact or all batches of the transaction are gone. `gapEnd` is the
+      // offset below which batches are missing.
       if (marker.firstOffset === undefined || !marker.isExact) return
       if (marker.firstBatch === undefined && marker.firstOffset < marker.gapEnd) return
       this.#report(
@@ -189,7 +192,10 @@ export class TxnIndexCheck {
       reportMismatch('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
     }
     if (entry.lastStableOffset < 0n || entry.lastStableOffset === marker.lastStableOffset) return
+    // Missing batches may explain the difference.
     if (entry.lastStableOffset < gapEnd || marker.lastStableOffset < gapEnd) return
+    // With no other transaction open, a higher value is legal if another producer's next
+    // transaction begins there, which only a later batch can show.
     const isAlone = marker.lastStableOffset === marker.offset + 1n
     if (isAlone && entry.lastStableOffset > marker.lastStableOffset) {
       this.#pending.push({ entry, marker })
@@ -262,6 +268,7 @@ export class TxnIndexCheck {
         )
         continue
       }
+      // If the next entry follows the previous one but not this one, then this one is out of order.
       const isSwapped =
         following !== undefined && following <= lastOffset && following > this.#lastOffset
       if (lastOffset <= this.#lastOffset || isSwapped) {
