@@ -159,6 +159,7 @@ export async function copyToTopic(
       '--partitions cannot change a topic that is replayed into itself',
     )
   refuseTopicInLog(logDir, topic)
+  // A partition that the journal of an unfinished copy names does not count as an existing one.
   const copies = journalsIn(fs, logDir).filter(({ kind }) => kind === 'copy')
   const isOfTopic = (name: string): boolean =>
     parsePartitionDir(name)?.topic === topic && !copies.some((copy) => isInJournal(copy, name))
@@ -166,6 +167,8 @@ export async function copyToTopic(
     !isDirectory(fs, logDir) || (!isLogDir(fs, logDir) && !fs.list(logDir).some(isOfTopic))
   const origins = from.sources.flatMap(({ partitionDir }) => partitionDir ?? [])
   if (to.isDryRun) return append(logDir, {})
+  // The records are appended in place. A partition directory that the append creates is limited to
+  // those who may read the sources.
   if (!isNew || !isValidTopicName(topic)) {
     let readers: SourceReaders | undefined
     const onCreated = (dir: string): void =>

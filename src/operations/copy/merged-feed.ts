@@ -57,6 +57,8 @@ export function mergedFeedOf(
     staysOpen,
     sent,
   } = options
+  // Files that the user has named, and that are joined into one log, share a reader. Any other
+  // source is a log of its own.
   const logs = [...Map.groupBy(sources, (source) => source.joined?.reader ?? source).values()]
   const queueBytes = Math.min(MAX_QUEUE_BYTES, Math.ceil(QUEUED_BYTES / logs.length))
   return async (sink) => {

@@ -45,6 +45,10 @@ export class RecordQueue {
    * is too large for a `number`.
    */
   baseOffset = 0n
+  /**
+   * The offset of the last record that left the queue, relative to {@link baseOffset}; -1 before
+   * the first.
+   */
   #lastTaken = -1
   #offsets = new Float64Array(0)
   /**
@@ -102,6 +106,7 @@ export class RecordQueue {
     const { table } = decoded?.stored ?? window
     let selected = window.nextRow()
     if (selected < 0) return
+    // Adding `shift` turns a position in the window's bytes into one in the queue's buffer.
     const shift = this.#put(table.bytes.subarray(table.start, table.end)) - table.start
     this.#reserveRows(window.table.rowCount - selected)
     const fields = this.#fields

@@ -78,7 +78,11 @@ class TakenRecords {
 export class SentOffsets {
   #readers: readonly QueuedLogReader[] = []
   #batchReaders: readonly TrackingReader[] = []
+  /** The records that have left the merge, and have no partition of the destination yet. */
   readonly #unplaced = new TakenRecords()
+  /**
+   * The records that wait for their acknowledgement, indexed by the partition of the destination.
+   */
   readonly #unacknowledged: (TakenRecords | undefined)[] = []
 
   /**
@@ -112,6 +116,8 @@ export class SentOffsets {
 
   /** Returns the progress of each source partition. Call it once, after the copy has ended. */
   finish(): ReadonlyMap<PartitionName, SentPartition> {
+    // For each reader, this finds the earliest record that has left its queue and was not
+    // acknowledged.
     const firstOpen = new Map<number, { readonly index: number; readonly offsetDelta: number }>()
     for (const queue of [this.#unplaced, ...this.#unacknowledged]) {
       for (; queue?.isEmpty === false; queue.drop(1)) {

@@ -34,6 +34,7 @@ export async function compareRecords(
       if ('error' in event) throw event.error
       if (event.kind !== 'batch') continue
       const { baseOffset, isTransactional } = event.batch
+      // A restore writes no transactional batches, so this one is another producer's.
       if (isTransactional) return { equal, differsAt: baseOffset }
       await source.moveTo(baseOffset)
       if (source.hasBytesOf(event)) {
@@ -86,6 +87,10 @@ class ExpectedRecords {
     }
   }
 
+  /**
+   * Whether a batch of the cluster has the same encoded records as the current batch of the source,
+   * so that neither has to be decoded.
+   */
   hasBytesOf({ batch, count }: SelectedBatch): boolean {
     const whole = this.#current?.whole
     return (

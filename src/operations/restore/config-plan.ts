@@ -1,8 +1,13 @@
 /**
  * Plans the configs of a topic that is restored into a running cluster: one set while the records
- * are sent, and one afterwards. The first suspends retention, compaction and any limit that would
- * reject or change the records (operations/restore/temporary-configs.ts). A topic's "own"
- * configs are those set on the topic, as opposed to the brokers' defaults.
+ * are sent (`during`), and one afterwards (`after`). The first suspends, that is temporarily lifts,
+ * retention, compaction and any limit that would reject or change the records
+ * (operations/restore/temporary-configs.ts).
+ *
+ * A topic's "own" configs are those set on the topic, and its "effective" configs include the
+ * brokers' defaults. "Leftover" configs are the temporary ones that an earlier restore has left on
+ * the topic (operations/restore/leftover-configs.ts). The restore marker is a value of
+ * `min.compaction.lag.ms` that stops the cleaner and shows that a restore is unfinished.
  */
 import {
   hasPolicy,
@@ -30,6 +35,7 @@ import type { TopicNote } from './topic-notes.ts'
 
 const MIN_ISR = 'min.insync.replicas'
 
+/** The inputs from which the configs of one topic are planned. */
 export interface ConfigFacts {
   readonly source: SourceTopic
   /** The topic in the cluster. Its own configs take precedence over those of the source. */
@@ -77,15 +83,21 @@ export async function planRestoreConfigs(facts: ConfigFacts): Promise<ConfigPlan
   // Once a restore has finished, the configs belong to the operator, and those of the source are
   // not applied again.
   const isFinished = target.existed && !hasRecordsToSend && !leftover.isUnfinished
+  // The topic keeps its own configs, overridden by `--config`. The leftover ones keep their
+  // temporary values until the restore has finished. `baseConfigs` adds the configs of the source
+  // to these.
   const keptConfigs = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftoverNames)
   const notes: TopicNote[] = []
   const { configs: base, refused } = isFinished
     ? { configs: keptConfigs, refused: new Map() }
     : await withSourceConfigs(keptConfigs, facts, notes)
+  // These are the values that the leftover configs have replaced. The source's value stands in for
+  // one that the restore journal lacks.
   const earlier = [...leftover.replaced].flatMap(([name, { was }]) => {
     const value = leftover.guessed.includes(name) ? source.configs[name] : was
     return typeof value === 'string' ? [[name, value] as const] : []
   })
+  // These are the own configs that the topic would have without any temporary one.
   const wanted = {
     ...withoutConfigs(base, leftoverNames),
     ...Object.fromEntries(earlier),
@@ -94,6 +106,8 @@ export async function planRestoreConfigs(facts: ConfigFacts): Promise<ConfigPlan
   if (hasRecordsToSend && !facts.hasBegun)
     refuseKeyless({ ...target.configs.effective, ...wanted }, facts)
   const deletes = hasPolicy({ ...target.configs.effective, ...wanted }, 'delete')
+  // Retention that is turned off for the restore stays off in `after`, unless `--config` gives the
+  // limit. See {@link withRetention} for turning it on again.
   const staysOff = deletes ? RETENTION_CONFIGS.filter((name) => given[name] === undefined) : []
 
   const suspended = hasRecordsToSend ? await withSuspended(base, staysOff, facts) : undefined
@@ -261,6 +275,8 @@ async function withSuspended(
       .filter(([name, value, isInTheWay]) => isInTheWay(values[name] ?? value))
       .map(([name, value]) => [name, value] as const),
   ])
+  // The restore marker is set to stop the cleaner of a compacted topic, or to show a later run that
+  // there are temporary configs to undo.
   const isMarked =
     hasPolicy(values, 'compact') || Object.keys(withoutConfigs(changes, staysOff)).length > 0
   // A cluster that cannot alter configs could not undo them, so it gets only those without which

@@ -150,6 +150,8 @@ export async function decideOffsets(
   )
   return offsets.map(({ endOffset, ...each }) => {
     const { members = [], committed } = groups.get(each.groupId) ?? {}
+    // The group keeps its committed offset if that is at or beyond the translated one, unless it
+    // lies beyond the restored log's end and so is left over from an earlier topic.
     const offsetBefore = committed?.get(nameOfPartition(each)) ?? null
     if (
       offsetBefore !== null &&

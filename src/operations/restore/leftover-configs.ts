@@ -1,8 +1,8 @@
 /**
  * Finds the temporary configs that an earlier restore has left on a topic in a running cluster, so
  * that the next run can undo them. The evidence is the restore journal
- * (operations/restore/restore-journal.ts) and the marker, a value of `min.compaction.lag.ms` that
- * only a restore sets.
+ * (operations/restore/restore-journal.ts) and the restore marker, a value of
+ * `min.compaction.lag.ms` that only a restore sets.
  */
 import {
   hasPolicy,
@@ -26,7 +26,10 @@ export interface LeftoverConfigs {
   readonly guessed: readonly string[]
 }
 
-/** Whether a topic's own configs have the marker of an unfinished restore. */
+/**
+ * Whether a topic's own configs have the marker of an unfinished restore, as it was set or as
+ * Redpanda has clamped it.
+ */
 export function hasMarker(own: ConfigProperties): boolean {
   return own[MARKER.name] === MARKER.value || Number(own[MARKER.name]) === CLAMPED_MS
 }
@@ -40,6 +43,8 @@ export function leftoverConfigs(
   needs: TopicNeeds,
 ): LeftoverConfigs {
   const { own, effective } = configs
+  // The topic still has a restore's value if the two are the same, or if both are so large that
+  // they mean no limit.
   const isSet = (name: string, value: string): boolean =>
     isSameConfig(value, own[name]) || Math.min(Number(value), Number(own[name])) >= CLAMPED_MS
   const known = new Map(
@@ -47,6 +52,8 @@ export function leftoverConfigs(
   )
   const isMarked = hasMarker(own)
   const isInJournal = earlier?.isFinished === false
+  // These are the values that a restore may have set. Unless the journal records an unfinished
+  // restore, those that the topic has are guessed to be leftovers.
   const suspects = [
     ...(isMarked ? [[MARKER.name, MARKER.value] as const, ...temporaryConfigs(needs)] : []),
     ...(isMarked || hasPolicy(effective, 'delete') ? RETENTION_CONFIGS : []).map(

@@ -35,6 +35,8 @@ export async function readBack(
     const endOffset = baseOffset + BigInt(records)
     if (reader === undefined || range === undefined || range.logEndOffset < endOffset)
       throw new TargetChangedError(`${target.name}-${partition}`, range?.logEndOffset ?? baseOffset)
+    // The comparison skips the records that retention has already deleted, and those of earlier
+    // runs.
     const gone = Math.min(records, Number(range.logStartOffset - baseOffset))
     const skipped = Math.max(gone, recordsBefore)
     deleted += gone

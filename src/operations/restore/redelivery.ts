@@ -61,6 +61,8 @@ export function refuseRedelivery(
     const copy = copies.get(nameOfPartition({ topic, partition }))
     if (copy === undefined || offsetBefore === null) return []
     const { startOffset, endOffset, baseOffset, isGuess } = copy
+    // The group has read this many of the earlier restore's records. It would get some of them
+    // again if its new offset lies fewer records into the new ones.
     const read = (offsetBefore < endOffset ? offsetBefore : endOffset) - startOffset
     return read > offset - baseOffset ? [{ groupId, topic, isGuess }] : []
   })

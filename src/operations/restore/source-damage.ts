@@ -35,6 +35,8 @@ export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage
     options: { fs, config: {} },
   })
   return holes.flatMap(({ segment, position, end, from, to, where, isTail, absence }) => {
+    // A hole is a place in the log with damaged bytes, missing offsets, or both. Its `absence` says
+    // whether the offsets are lost, were removed on purpose, or may be either (`unknown`).
     const isLost = absence?.fate === 'lost'
     const hasBadBytes = end > position
     if (absence?.fate === 'unknown' && !hasBadBytes)
@@ -45,6 +47,7 @@ export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage
       })
     if (!isLost && !hasBadBytes) return []
     const firstOffset = highest(from, expectedLog.logStartOffset)
+    // A hole that has no offset at or above the log start offset takes nothing from the restore.
     if (to <= firstOffset && where !== 'log-end') return []
     if (!isLost && where === 'log-end' && isTail && isLoaded(expectedLog)) {
       onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`, {

@@ -100,6 +100,8 @@ export class SourceLease {
       } catch (error) {
         throwIfMachineFailure(error)
         if (!(error instanceof StorageIoError)) throw error
+        // The lease could not be written. That needs no warning if the mirror follows another
+        // cluster and is not running.
         if (!followsTarget && !hasLiveWriter(diskFileSystem, logDir, logDir)) continue
         this.#source.note(
           `do not run the mirror until this restore has finished, because it cannot be told to keep the source in place: ${error.message}`,
@@ -144,6 +146,8 @@ export class SourceLease {
     for (const { logDir, keeps, lease } of this.#mirrors) {
       const ids = new Set(lease.topics.map(({ topicId }) => topicId))
       const isDone = ({ targetName }: LeasedTopic): boolean => !open.has(targetName)
+      // A mirror with `--keep` gets a lease of the stage `finished`, which tells it the offsets of
+      // the refilled partitions (see {@link refilledBy}).
       const topics = lease.topics.filter(
         (each) => keeps && isDone(each) && each.refilled.length > 0,
       )

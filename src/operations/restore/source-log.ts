@@ -120,6 +120,7 @@ export class SourceLog {
         if (isFirst && headOf(found) !== this.#head) throw this.#sourceChangedError()
         isFirst = false
         if (found.count > 0 && this.#counts.has(found.batch)) {
+          // This many of the batch's records lie beyond the first `skipped` ones.
           const rest = Math.min((passed += found.count) - skipped, found.count)
           if (rest === found.count) yield found
           else if (rest > 0)
@@ -170,10 +171,15 @@ export class SourceLog {
     }
     this.#totals = this.#counts.totals()
     const { needs } = this.#options
+    // The bytes of the restored records are estimated from their share of all stored records.
     const share = this.records / Math.max(1, this.#stored.records)
     needs.partitionBytes = Math.max(needs.partitionBytes, this.#stored.bytes * share)
   }
 
+  /**
+   * Accounts for one batch in the first pass: counts its records, and ends the transactions whose
+   * markers it holds or follows. A batch whose records cannot be read becomes damage.
+   */
   #take(event: SelectedBatch): void {
     const { batch } = event
     const { untilTimestamp, needs } = this.#options

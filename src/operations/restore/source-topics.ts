@@ -154,6 +154,8 @@ export function sourceTopics(
     const current = sourceNode?.node.topic(name)
     const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
     const state = isReplaced ? undefined : current
+    // A mirror records whether it could read the topic's configs; see
+    // {@link SourceTopic.configState}. The value is undefined if the source is no mirror.
     const recorded = mirror && (mirrored.get(name)?.configs ?? 'unknown')
     const configs = recorded === 'unread' ? undefined : state && sourceNode?.node.configsOf(name)
     const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
@@ -197,6 +199,8 @@ export function sourceTopics(
   })
   checkNames(topics, selection)
   const read = topics.flatMap(({ partitions }) => partitions)
+  // The survey finds the needed partitions that the named paths lack, and records them as omissions
+  // of the source (sources/locate/survey.ts).
   survey(source, 'restored', {
     read,
     range: { endTimestamp: selection.untilTimestamp },

@@ -67,6 +67,8 @@ export class SuspendedTopic {
     const before = target.configs.own
     await (target.existed ? target.alter(during) : target.create(during))
     const { own, effective } = target.configs
+    // If a config has changed, the journal gets the value that the cluster shows, which it may have
+    // clamped.
     const clamped = Object.entries(replaced).map(
       ([name, { value, was }]) =>
         [name, { value: own[name] === before[name] ? value : (own[name] ?? value), was }] as const,
@@ -113,12 +115,15 @@ export class SuspendedTopic {
     )
 
     const { own, effective } = target.configs
+    // These configs have not reached their final state: a temporary value was not removed, or a
+    // final value is not in effect.
     const differing = Object.keys({ ...during, ...after }).filter((name) =>
       after[name] === undefined
         ? own[name] !== undefined && own[name] === replaced[name]?.value
         : !isSameConfig(after[name], effective[name]),
     )
     const remaining = Object.entries(replaced).filter(([name, { value }]) => own[name] === value)
+    // The restore is unfinished only if one of them was to change at this step.
     const isFinished = !differing.some((name) => name in configChanges(during, after))
     this.configs = { ...this.configs, replaced: Object.fromEntries(remaining) }
     if (this.#hasRecordsToSend || target.earlier !== undefined) this.#writeJournal(isFinished)
@@ -160,6 +165,7 @@ export class SuspendedTopic {
 
   #writeJournal(isFinished: boolean): Error | undefined {
     const { target } = this.plan
+    // A run that sends no records keeps the earlier run's account of where the records are.
     const { source, partitions } =
       (this.#hasRecordsToSend ? undefined : target.earlier) ?? sentRecords(this.plan)
     const { replaced } = this.configs

@@ -15,6 +15,8 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
   const isRepeated = topics.some(hasEqual)
   for (const topic of topics) {
     const { target, partitions } = topic
+    // A topic without records in the source cannot show an earlier restore, so the other topics
+    // decide.
     const wasRestoredBefore = partitions.some(({ records }) => records > 0)
       ? hasEqual(topic)
       : isRepeated
@@ -31,8 +33,11 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
       log,
     } of partitions) {
       const name = `${target.name}-${partition}`
+      // The cluster has records after those of the source, although the restore is not known to be
+      // complete or is to end at a time.
       if (hasLaterRecords && !mayBeLonger)
         throw target.otherRecordsError(partition, baseOffset + BigInt(records))
+      // Offsets in the cluster have no record, and compaction does not explain that.
       if (equal < recordsBefore && !target.isCompacted) {
         throw target.unfitError(
           `${name} has lost ${recordsBefore - equal} of its records, which cannot be put between the others`,

@@ -48,6 +48,19 @@ const ANY_TOPIC = ''
  * The topic in a running cluster that a restore writes to, which need not exist yet. The class
  * validates and changes its configs, lists its offsets, and builds the errors for a topic that
  * cannot take the records.
+ *
+ * It deals with these sets of configs:
+ *
+ * - `configs.own` has the configs that are set on the topic itself, as the cluster describes them.
+ * - `configs.effective` has the value of every config: the own ones, and the brokers' defaults for
+ *   the others.
+ * - {@link requestedConfigs} has the own configs as they were found or last requested. They differ
+ *   from `configs.own` if the cluster has clamped or ignored a value. Changes are computed from
+ *   this set, so that such a value is not requested again.
+ * - The brokers' defaults are learned by validating the creation of a topic. All topics of a
+ *   restore share them through {@link TargetCluster.defaults}.
+ * - The `configs`, `from` and `to` of the methods that validate, create or alter are complete sets
+ *   of own configs, and not changes.
  */
 export class TargetTopic {
   readonly cluster: Cluster
@@ -86,6 +99,7 @@ export class TargetTopic {
    * cluster's quota of partitions like a creation, so each is made once, and with few partitions.
    */
   readonly #validations = new Map<string, Objection>()
+  /** The partition count with which the creation of the topic is validated first. */
   #validatedPartitions = 1
 
   private constructor(shared: TargetCluster, source: SourceTopic, options: TargetOptions) {
@@ -105,6 +119,8 @@ export class TargetTopic {
     this.earlier = this.topicId === undefined ? undefined : this.journal.read(this.topicId)
     const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
     this.partitionCount = existing?.partitions.length ?? needed
+    // If no metadata log has the source's partition count, the topic only needs enough partitions.
+    // Otherwise the counts must be equal.
     if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
       throw this.unfitError(
         `the number of partitions of ${name} is ${this.partitionCount} in the cluster and ${needed} in the source`,
@@ -177,6 +193,8 @@ export class TargetTopic {
     const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
     if (transactionAt === undefined) return this.unfitError(fact)
     const sent = this.earlier?.partitions.find((each) => each.partition === partition)
+    // The restore journal proves the cause if the earlier restore has read past the transaction,
+    // and has written past this offset.
     const hasPassed =
       sent !== undefined &&
       offset < BigInt(sent.endOffset) &&
@@ -198,7 +216,15 @@ export class TargetTopic {
     })
   }
 
-  /** The error for a config with which the records cannot arrive. */
+  /**
+   * Returns the error for a config that would reject or change the records, and that the restore
+   * cannot lift while it sends them.
+   * @param config the name of the config
+   * @param effect the config's value and what it does, as words that "of TOPIC" can follow, such as
+   * "cleanup.policy=compact rejects the records without a key"
+   * @param reason why the cluster does not have the value that the restore asked for, if that is
+   * known
+   */
   cannotSuspendError(
     config: string,
     effect: string,
@@ -259,6 +285,7 @@ export class TargetTopic {
     throw reworded(error, error.message, hint)
   }
 
+  /** Creates the topic with these own configs. */
   async create(configs: ConfigProperties): Promise<void> {
     const { cluster, name } = this
     await this.#create(configs, this.partitionCount)
@@ -288,6 +315,7 @@ export class TargetTopic {
       const listed = await listOffsets(this.cluster, places, [LOG_START, LOG_END, HIGH_WATERMARK])
       return places.map(nameOfPartition).map((name) => {
         const at = listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
+        // A partition's result is a function that returns its offsets, or an error.
         if (typeof at !== 'function') throw at
         const logEndOffset = at(HIGH_WATERMARK).offset
         if (logEndOffset >= at(LOG_END).offset)
@@ -297,6 +325,12 @@ export class TargetTopic {
     })
   }
 
+  /**
+   * Records the configs after a creation or a change, and discards the validations of the previous
+   * state.
+   * @param described the cluster's description; if it is undefined, the requested values are
+   * assumed
+   */
   #updateConfigs(asked: ConfigProperties, described: DescribedTopicConfigs | undefined): void {
     this.asked = asked
     this.isDescribed = described !== undefined
@@ -319,6 +353,8 @@ export class TargetTopic {
       )
     }
     const created = await defaults.get(key)
+    // The cluster objects to the topic without configs, so its partition count is still unchecked,
+    // and later validations must use it.
     if (created === undefined) this.#validatedPartitions = this.partitionCount
     else this.#learnDefaults(created, {})
   }
@@ -329,6 +365,10 @@ export class TargetTopic {
     return this.#validations.get(key)
   }
 
+  /**
+   * Asks the cluster whether the topic can have these own configs, and changes nothing. It
+   * validates a change if the topic exists, and otherwise its creation.
+   */
   async #ask(configs: ConfigProperties): Promise<Objection> {
     const { cluster, name, partitionCount } = this
     if (this.topicId !== undefined)
@@ -341,6 +381,10 @@ export class TargetTopic {
     return objectionTo(this.#create(configs, partitionCount, VALIDATE))
   }
 
+  /**
+   * Sends CreateTopics, and learns the brokers' defaults from the response. With
+   * {@link VALIDATE_ONLY}, the cluster only checks the request, and creates nothing.
+   */
   async #create(
     configs: ConfigProperties,
     partitions: number,
@@ -360,6 +404,10 @@ export class TargetTopic {
     return created
   }
 
+  /**
+   * Takes the brokers' defaults from a CreateTopics response. The requested configs hide their
+   * defaults, and are left out.
+   */
   #learnDefaults({ replicationFactor, effective }: CreatedTopic, asked: ConfigProperties): void {
     this.replicationFactor ??= replicationFactor ?? undefined
     const defaults = { ...withoutConfigs(effective, Object.keys(asked)), ...this.configs.effective }

@@ -34,6 +34,10 @@ const CLOCK_SKEW_MS = 600_000
  */
 type Temporary = readonly [name: string, value: string, isInTheWay: (value: string) => boolean]
 
+/**
+ * Lists the configs, other than retention and the restore marker, that a restore overrides if their
+ * values would obstruct these records.
+ */
 export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
   const isLimit = (ms: string): boolean => Number(ms) < CLAMPED_MS
   // The size limit is rounded up, so that a source which has grown a little gives the same value in

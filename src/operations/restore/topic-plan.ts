@@ -92,6 +92,8 @@ export async function planTopic(
   for (const [index, path] of source.partitions.entries()) {
     const { partition } = path
     const range = ranges[index] ?? EMPTY
+    // The source's records are counted below these offsets: the target's log start offset, the
+    // source's end at the earlier restore, and the offsets of the groups.
     const positions = [
       range.logStartOffset,
       sentUpTo.get(partition) ?? 0n,
@@ -100,6 +102,8 @@ export async function planTopic(
     const planFrom = (replica: PartitionPath): Promise<ComparedPlan> =>
       planPartition(replica, readers[partition], range, { ...options, needs, positions })
     let plan = await planFrom(path)
+    // If the cluster's records do not fit the chosen replica, an earlier restore may have read
+    // another replica that has more records (operations/restore/stale-nodes.ts).
     const fits = plan.differsAt === undefined && !plan.hasLaterRecords
     for (const replica of fits ? [] : (options.fuller.get(path.dir) ?? [])) {
       const other = await planFrom(replica)
