@@ -137,7 +137,8 @@ async function planOf(
   const decided = await decideOffsets(cluster, offsets)
   if (!options.redelivers) refuseRedelivery(topics, decided)
   for (const text of [...targetNotes(topics), ...selfComparisonNotes(topics)]) onNote(text)
-  // Missing partitions and offsets are reported only if the user has named whole log directories.
+  // The plan looks for absent logs, and for the groups' offsets in absent partitions, only if the
+  // user has named whole log directories.
   const named = namesLogDirs(source) ? sourceNode : undefined
   if (named !== undefined && groups !== undefined) {
     noteAbsentOffsets(
