@@ -237,8 +237,8 @@ export function* dumpLog(
         // A compressed legacy batch has its first offset inside, so even its header needs all its
         // bytes.
         const needsAll = options.whole || (batch instanceof LegacyBatch && batch.isCompressed)
-        // A legacy or v2 batch that the walk rejected only for its magic byte counts as valid if
-        // its checksum is correct.
+        // No checksum covers the magic byte, so a batch with an unknown one still counts as valid
+        // if its checksum is correct.
         const valid = kind === 'batch' || (event.problem.kind === 'magic' && walk.isIntact(batch))
         const dumpedBatch = needsAll ? walk.whole(batch) : batch
         const place = { segment: segment ?? 0n, end: walk.position }

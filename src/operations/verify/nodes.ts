@@ -60,6 +60,8 @@ function areWholeNodes(logDirs: readonly LogDirPath[], { fs }: Source): boolean 
     logDirectoryAt(fs, dir).meta?.nodeId !== undefined && usesZooKeeper(fs, dir)
   if (others.length > 1 || !others.every(isWhole)) return false
   const metas = logDirs.map(({ dir }) => logDirectoryAt(fs, dir).meta)
+  // Directories of the same cluster must be copies of each other, which an equal directory id
+  // shows.
   return [...Map.groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
     rest.every(
       (meta) => meta?.directoryId !== undefined && meta.directoryId === first?.directoryId,

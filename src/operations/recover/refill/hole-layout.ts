@@ -172,7 +172,7 @@ export class HoleLayout {
   #replaceDamage(batch: PlacedBatch): boolean {
     const { end, where, segment, removal } = this.#hole
     // The verdict is `same` if the damaged bytes are this batch, `other` if they are a different
-    // one, and undefined if they do not tell.
+    // one, `cut` if only its first few bytes are left, and undefined if they do not tell.
     const verdict = this.#remains?.compare(batch, this.#position)
     const excess = this.#position + batch.size - end
     if (verdict === 'other') this.problem ??= `has another batch at offset ${batch.baseOffset}`
