@@ -73,6 +73,8 @@ export class BatchLookahead {
   recordsOf(batch: RecordBatch, codec: CompressionType): Buffer | undefined {
     const { source, start, end } = batch
     const isOtherSource = source !== this.#source || codec !== this.#codec
+    // All jobs are dropped if the buffer or the codec has changed, or the reader has gone back.
+    // Otherwise only those that end before this batch are.
     if (isOtherSource || start < this.#lastStart) this.#releaseBelow(Infinity)
     else this.#releaseBelow(start)
     const hasJumped = isOtherSource || start > this.#lastEnd + MAX_GAP_BYTES
@@ -83,6 +85,7 @@ export class BatchLookahead {
     this.#lastEnd = end
     if (this.#jobs.length === 0) this.#submittedEnd = end
     while (
+      // Submit jobs while one more stays within the distance that was read without a jump.
       this.#submittedEnd + JOB_BYTES <= end + this.#sequentialBytes &&
       this.#submitNext(source)
     );
@@ -98,6 +101,10 @@ export class BatchLookahead {
     }
   }
 
+  /**
+   * Submits the next run of whole batches as one job. Returns false if there is no such batch, or
+   * no room for another job.
+   */
   #submitNext(source: Buffer): boolean {
     if (this.#jobs.length === MAX_JOBS) return false
     const start = this.#submittedEnd

@@ -67,6 +67,7 @@ export class CodecSlots {
     if (input.length > CODEC_SLOT_BYTES / 2) return undefined
     const words = this.#words
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
+      // A released slot is not free while a worker still runs its job.
       if (this.#slotsInUse.has(slot) || !this.isDone(slot)) continue
       this.#slotsInUse.add(slot)
       const at = slot * SLOT_WORDS

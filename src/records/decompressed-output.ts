@@ -33,6 +33,7 @@ export class DecompressedOutput {
    */
   #preallocated: Buffer | undefined
   #length = 0
+  /** The number of pieces that were added to `#pieces`, including those that were joined since. */
   #keptCount = 0
   #piecesLeft: number
 

@@ -62,6 +62,8 @@ export function withInputPlace(
   recordCount: number,
 ): unknown {
   if (!(error instanceof KafkatsError)) return error
+  // If validation has rejected single records, the error is placed at the one that its message
+  // names, or else at the first of them. Any other error is placed at the batch's first record.
   const refused = error.rejection?.named ?? error.rejection?.records[0]
   const at = placeOf(refused?.batchIndex ?? 0)
   const place = inputPlaceText(at)

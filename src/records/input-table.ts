@@ -118,6 +118,7 @@ export class InputTable {
   }
 
   clear(maxRows = MAX_ROWS): void {
+    // The row after the last may have fields that were set without a call of `endRow`.
     const used = this.count + 1
     this.ranges.fill(0, 0, RANGE_ENTRIES_PER_ROW * used)
     this.#usualSources.fill(NO_BYTES)
@@ -142,6 +143,8 @@ export class InputTable {
     this.ranges[2 * cell + 1] = length
     if (length <= 0) return
     this.#sizeInBytes += length
+    // A field's first buffer becomes its usual one. Once the table is not uniform, the buffer is
+    // stored for each row, because it may replace one that was set earlier.
     if (source === this.#usualSources[field] && this.#isUniform) return
     if (this.#usualSources[field] === NO_BYTES) this.#usualSources[field] = source
     else {
@@ -213,6 +216,7 @@ export class InputTable {
     return (this.#copiedBytes += length) - length
   }
 
+  /** Completes row {@link count}, with its own timestamp and partition if the input gives them. */
   endRow(timestamp: bigint | undefined, partition: string | undefined): void {
     const row = this.count++
     if (timestamp === undefined && partition === undefined) return
