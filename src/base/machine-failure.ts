@@ -133,6 +133,7 @@ export function machineFailureOf(error: unknown): KafkatsError | undefined {
       cause,
     })
   }
+  // Every lack of memory is worded as ENOMEM, whichever code or message it came with.
   const kind = isOutOfMemory(cause) ? { code: 'ENOMEM' } : cause
   const message = `${systemErrorReason(kind)} (${messageOf(cause)})`
   return new ResourceUnavailableError(message, { hint: systemErrorHint(kind), cause })

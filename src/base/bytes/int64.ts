@@ -7,6 +7,9 @@ import { int32At, putInt32 } from './int32.ts'
 
 const bits = new BigInt64Array(1)
 const halves = new Int32Array(bits.buffer)
+/**
+ * The indexes in `halves` of the lower and upper 32 bits, which depend on the machine's byte order.
+ */
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0]
 
 /**

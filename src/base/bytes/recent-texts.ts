@@ -23,6 +23,7 @@ export function textAt(bytes: Buffer, at: number, length: number): string {
   const known = recent[slot] ?? ''
   if (known.length === length && isAt(bytes, at, known)) return known
   const text = bytes.toString('utf8', at, at + length)
+  // `bits` is the OR of all bytes, so it is below 0x80 only for ASCII.
   if (bits < 0x80) recent[slot] = text
   return text
 }

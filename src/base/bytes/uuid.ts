@@ -12,6 +12,7 @@ export const UUID_BYTES = 16
 /** The text form of the all-zero UUID, which stands for "no id". */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
 const ONE_UUID = 'AAAAAAAAAAAAAAAAAAAAAQ'
+/** The number of directory ids, from 0 upwards, that Kafka reserves. */
 const RESERVED_IDS = 100n
 
 /**

@@ -51,6 +51,7 @@ export class Views {
     return (this.#words ??= asDataView(this.bytes))
   }
 
+  /** Returns a view of the bytes from `start` up to `end`, without copying them. */
   of(start: number, end: number): Uint8Array {
     return new Uint8Array(this.#memory, this.#offset + start, end - start)
   }

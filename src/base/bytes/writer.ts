@@ -38,6 +38,7 @@ export class Writer {
   int8(value: number): this {
     const at = this.#reserve(1)
     if ((value << 24) >> 24 === value) this.#buffer[at] = value
+    // The value is no int8, so it is left to Buffer's method, which checks its range.
     else this.#buffer.writeInt8(value, at)
     return this
   }

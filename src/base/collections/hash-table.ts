@@ -15,6 +15,10 @@ const FIRST_SLOTS = 16
  * data. The first word of a hash must never be 0, which marks an empty slot.
  */
 export class HashTable {
+  /**
+   * All slots, one after another. Growing replaces the array and frees the old one, so do not keep
+   * it across `put` or `reserve`.
+   */
   words: Int32Array
   size = 0
   readonly #slotWords: number

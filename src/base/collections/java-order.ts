@@ -110,6 +110,7 @@ export function hashSetOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => nu
   return bySlot(keys, hashOf, slots)
 }
 
+/** The multiplier of Fibonacci hashing: 2^64 divided by the golden ratio, as a signed long. */
 const FIBONACCI = -7046029254386353131n
 
 interface TimelineEntry<Value> {
@@ -186,6 +187,7 @@ export class TimelineMap<Value> {
     return spread >>> (32 - this.#slotBits)
   }
 
+  /** Returns the index in `#orderedEntries` at which the entries of this entry's slot begin. */
   #startOfSlot(entry: TimelineEntry<Value>): number {
     const slot = this.#slotOf(entry)
     let [low, high] = [0, this.#listed.length]
