@@ -144,6 +144,8 @@ export function newLogStartOf(options: DeleteRecordsOptions): bigint {
  */
 export function expectedOffsetOf(first: unknown, further: readonly unknown[]): bigint | undefined {
   const [second, third] = further
+  // `append` was called as a callback: the methods of an array pass an index next, and `forEach` of
+  // a Map or a Set passes a key and the collection.
   if (typeof second === 'number' || types.isMap(third) || types.isSet(third)) return undefined
   const hasOptions = isPlainObject(second) && 'expectedOffset' in second
   if (further.slice(Number(hasOptions)).some((each) => wouldBeDropped(each, first))) {

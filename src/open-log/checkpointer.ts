@@ -56,6 +56,8 @@ export class Checkpointer {
    */
   async renew(creates = false): Promise<void> {
     const { log, offsets } = this.#writer
+    // The stored recovery point names a batch by the base offset of its segment and its position
+    // there. Without one, the whole log counts as unchecked.
     const { segment = 0n, position = 0 } = offsets.recoveryPoint?.batch ?? {}
     this.#uncheckedBytes = log.segments
       .filter(({ baseOffset }) => baseOffset >= segment)

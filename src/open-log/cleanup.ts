@@ -132,6 +132,7 @@ export class Cleanup {
     await this.#run(this.#retain())
     const range = cleanableRange(log, { checkpoint: offsets.cleanerOffset, now })
     const endOffset = range.firstUncleanableOffset
+    // No segment lies below the first uncleanable offset, so there is nothing to compact.
     if (endOffset === log.segments[0]?.baseOffset)
       return { endOffset, cleanerOffset: Promise.resolve(endOffset) }
     if (!this.pins.anyEndsBefore(endOffset)) await this.#run(this.#prepareRewrite(endOffset))
@@ -187,6 +188,7 @@ export class Cleanup {
     const from = { ...unlimited, limit: this.pins.limit(activeBase, now) }
     const range = cleanableRange(log, from)
     if (!(yield* isWorthCleaning(log, range, from))) {
+      // The application is warned of a slow read only if a pass would be due without the pins.
       const pins = this.pins.longPins(activeBase, now)
       if (
         pins.length > 0 &&
@@ -247,6 +249,7 @@ export class Cleanup {
       const step = this.#isStopped ? steps.return(undefined) : steps.next()
       if (step.done === true) return step.value
       const pausedMs = performance.now()
+      // A step yields a promise that it must wait for, or undefined if it only offers a pause.
       if (step.value === undefined && pausedMs < sliceEndMs) continue
       await step.value
       await nextTurn()

@@ -96,6 +96,7 @@ export class RequestedCompactions {
       const pass = await inTurn((now) =>
         cleanup.beginRequested((goal = lowest(log.logEndOffset, goal)), now),
       )
+      // The pin of a read forbids the pass, so it is tried again after a pause.
       if (pass === undefined) {
         if (this.#isClosing) {
           throw new LogClosedError(`${dir} was closed while its compaction waited for a read`, {
@@ -106,6 +107,8 @@ export class RequestedCompactions {
         continue
       }
       const reached = await pass.cleanerOffset
+      // The pass was stopped, or its offset map filled up before the goal, so another pass
+      // continues this round.
       if (reached === undefined || reached < lowest(pass.endOffset, goal)) continue
       if (--roundsLeft === 0) return this.#reportUncompacted(reached, goal ?? reached)
     }

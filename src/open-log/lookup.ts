@@ -52,6 +52,8 @@ function inNextEntry(
   const index = segment.offsetIndex
   if (slot < 0 || slot + 1 >= index.entries) return undefined
   const start = index.positionOf(slot + 1)
+  // The shortcut is taken only if the two entries are far apart, which shows that the batches are
+  // large.
   if (start < 0 || start - index.positionOf(slot) < 2 * log.config.indexIntervalBytes)
     return undefined
   const readTo = slot + 2 < index.entries ? index.positionOf(slot + 2) : segment.size
@@ -86,7 +88,10 @@ function walkFromEntry(
   const next = (): number =>
     scanner.advance() && scanner.isRecordBatch ? scanner.lastOffsetNumber : NaN
   try {
+    // `passed` is the last offset of the batches that were skipped. `next` returns the last offset
+    // of the next batch, or NaN, which ends the scan, if there is no such record batch.
     let passed = Number(entry?.offset ?? segment.baseOffset - 1n)
+    // The batch that the index entry points to must end at the entry's offset.
     if (entry !== undefined && next() !== passed) return undefined
     const wanted = Number(offset)
     let last = next()

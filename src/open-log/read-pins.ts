@@ -31,6 +31,9 @@ export class ReadPin {
    * `below`, and the first were marked at the time `at`. Undefined if no pass has run.
    */
   marked: { readonly below: bigint; readonly at: bigint } | undefined
+  /**
+   * Whether this pin has lowered the end of a pass, so that another pass is due when the read ends.
+   */
   hasLimitedPass = false
   /** Whether the application was warned that this read blocks compaction. */
   isNoted = false
@@ -161,6 +164,8 @@ function recordMarkedTombstones(pin: ReadPin, { endOffset, now }: CleanerPass): 
   const { below = 0n, at = now } = pin.marked ?? {}
   pin.marked = {
     below: highest(below, endOffset),
+    // The earlier time stays only while the read has not passed the tombstones that were marked
+    // then.
     at: pin.unread().nextOffset < below ? at : now,
   }
 }

@@ -71,13 +71,17 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
   #loss: Error | undefined
   /** The offset from which records lie after that loss. */
   #lossOffset: bigint | undefined
+  /** The record that was last returned to the application. */
   #lastTaken: StoredRecord | undefined
+  /** Whether reading ahead has reached the log end, and no change was reported since it began. */
   #isAtLogEnd = false
+  /** Whether `#readAhead` is using the pass, which nothing else may then close. */
   #isConsuming = false
   #isLogClosed = false
   /** Whether the next pass continues an earlier one, which a truncation or a deletion has ended. */
   #isContinued = false
   #hasNotedLeftOut = false
+  /** Counts the records of aborted or open transactions that the read has skipped. */
   readonly #leftOut = new LeftOutBatches()
   #pin: ReadPin | undefined
   /**
@@ -89,6 +93,7 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
   #unwatch: (() => void) | undefined
   /** The latest call of `next` that has to wait. Later calls queue behind it. */
   #pending: Promise<Next> | undefined
+  /** Wakes the call of `next` that waits for a change of the log. */
   #endWait: (() => void) | undefined
 
   constructor(log: LogReaderContext, options: ReadLogOptions) {
@@ -101,6 +106,8 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
   }
 
   next(): Promise<Next> {
+    // The fast path leaves the last buffered record to `#nextSlowly`, which reads ahead before it
+    // returns that record.
     const isReady = this.#index < this.#records.length - 1 && this.#index % RECORDS_PER_CHECK !== 0
     if (isReady && this.#pending === undefined) return Promise.resolve(this.#take())
     const run = (): Promise<Next> => this.#nextSlowly()
@@ -158,6 +165,7 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
     const next = this.#records[this.#index]?.offset ?? startAt ?? 0n
     this.#records = this.#records.slice(this.#index).filter(({ offset }) => offset < end)
     this.#index = 0
+    // A read without `follow` that has closed its files has nothing more to fetch.
     if (!follow && this.#files === undefined) return
     this.#isContinued = true
     this.#closePass()
@@ -185,6 +193,7 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
     const rest = this.#remaining as LogReadSelection
     if (!rest.follow) return
     const start = stored.deletedBelow
+    // The position of a pass that is being consumed is ahead of the buffer, so it does not count.
     const passed = this.#isConsuming ? rest.startAt : (this.#pass?.nextOffset ?? rest.startAt)
     const from = this.#records[this.#index]?.offset ?? passed
     if (from !== undefined && from >= start) return
@@ -278,6 +287,8 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
     this.#seenChanges = this.#changeCount
     const records: StoredRecord[] = []
     let pass = this.#pass
+    // `end` means that the pass has reached the present log end, `done` that the selection is
+    // complete, and `stopped` that `copyingInto` has paused the pass.
     let outcome: 'end' | 'done' | 'stopped' = 'done'
     let error: unknown
     this.#isConsuming = true
@@ -308,6 +319,8 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
       error = caught
     }
     this.#isConsuming = false
+    // A truncation, a deletion or the end of the read may have dropped the pass while it was
+    // consumed. Its records are then discarded.
     if (pass !== this.#pass || this.#isLogClosed) pass?.close()
     if (pass !== this.#pass) return
     this.#add(records)
@@ -412,6 +425,10 @@ export class RecordLogReader implements AsyncIterableIterator<StoredRecord> {
     this.#files = undefined
   }
 
+  /**
+   * Frees the buffer, the files, the pin and the listeners. Unlike `#end`, it lets the next call of
+   * `next` still throw an error or the signal's reason.
+   */
   readonly #release = (): void => {
     this.#records = []
     this.#closePass()

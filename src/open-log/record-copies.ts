@@ -62,6 +62,8 @@ function copyWindow(window: RecordWindow, records: StoredRecord[]): void {
     const valueStart = table.valueStart(row)
     const valueLength = table.valueLength(row)
     const valueEnd = valueStart + Math.max(valueLength, 0)
+    // `memory` is a copy of the table's bytes from `start` to `end`. A record that ends beyond it
+    // begins the next copy.
     if (valueEnd > end) {
       start = keyStart
       end = Math.max(valueEnd, Math.min(start + COPY_BYTES, table.end))

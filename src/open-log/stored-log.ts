@@ -48,6 +48,7 @@ export class StoredLog {
   /** The log's writer; undefined if the log is read-only. */
   readonly writer: LogWriter | undefined
   readonly #fs: FileSystem
+  /** Whether the `cleanup.policy` that was given to `openLog` includes `compact`. */
   readonly #isCleaned: boolean
 
   constructor(fs: FileSystem, dir: string, { config }: LogSettings, writer?: LogWriter) {
