@@ -36,6 +36,7 @@ export interface SharedListenerLimits {
   readonly count: number
   /** The number of open connections of each client address, over all listeners. */
   readonly perAddress: Map<string, number>
+  /** The memory for the requests of all listeners, which `queued.max.request.bytes` limits. */
   readonly budget: RequestMemoryPool
 }
 
@@ -66,6 +67,7 @@ export async function listen(
     advertised: options.advertised,
     tls: options.tls,
     limits: {
+      // With SASL, a new connection may send only small frames until it has authenticated.
       maxFrameBytes:
         options.sasl === undefined
           ? config.number('socket.request.max.bytes')

@@ -30,6 +30,9 @@ export interface Nodes {
   electable(topic: string, index: number): Electable
 }
 
+/**
+ * The eligible leader replicas (ELR) of a partition, under the names of DescribeTopicPartitions.
+ */
 export interface Electable {
   readonly eligibleLeaderReplicas: readonly number[]
   readonly lastKnownElr: readonly number[]

@@ -55,6 +55,7 @@ export async function bindListeners(
   }
 }
 
+/** Binds one listener, whose requests wait until its `serve` is called. */
 export async function openPendingListener(
   options: ListenerSpec & SharedOptions,
   config: BrokerConfig,

@@ -14,8 +14,10 @@ import { RECORD_LEVELS } from '../../kafka/internal-topics/metadata/releases.ts'
 import type { AccessControlEntryRecord as Acl } from '../../kafka/protocol/messages/access-control-entry-record.ts'
 import type { AdoptionSource } from './source.ts'
 
+/** An adopted topic, with the partition directories that are copied for it. */
 interface Topic {
   readonly topic: string
+  /** Whether the destination already had the topic. */
   readonly existed: boolean
   readonly sources: readonly AdoptionSource[]
 }
@@ -43,6 +45,7 @@ export function aclsToAdopt(
     (list) => list.length === ids.size && list.every(({ id }) => ids.has(id)),
   )
   const acls = present === undefined && isOneList ? first : narrowToTopics(topics, present ?? [])
+  // A host with a slash is a range of addresses in CIDR notation.
   const ranged = acls.find(({ host }) => host.includes('/'))
   if (ranged === undefined || level >= RECORD_LEVELS.aclRanges) return acls
   throw new InvalidArgumentError(

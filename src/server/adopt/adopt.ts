@@ -207,6 +207,8 @@ export function* adoptInSteps(
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
+  // The trial leaves out the partitions that it refuses. Its permit lists the log ends that the
+  // real recovery may remove.
   const { tried, permit } = tryLogs(named, logDir, { configOf, keyed, acceptLoss, onRefused })
   const passedTrial = ({ name }: AdoptionSource): boolean => tried.has(name)
   const sources = named.filter(passedTrial)
@@ -225,6 +227,7 @@ export function* adoptInSteps(
   const places = sources.map(({ name }) => join(logDir, name))
   const copies = new NewPartitions(diskFileSystem, places, { isAdoption: true })
   let restoreCheckpoints = (): void => undefined
+  // Whether the renaming of the copies to their final names has begun.
   let isPlaced = false
   let logs: LogManager | undefined
   let store: KraftMetadataStore | undefined
@@ -265,6 +268,8 @@ export function* adoptInSteps(
         }
       },
     })
+    // `LogManager.open` takes a log offline if it cannot be opened, but an adoption must then fail
+    // as a whole.
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
     const now = BigInt(wallClockMs())
@@ -274,6 +279,7 @@ export function* adoptInSteps(
         yield* renewOffsets(log, now, level, (bytes) => allowAppend(copies, log, bytes))
     }
     store = KraftMetadataStore.open(logDir, { ...wanted, keepsListeners: true })
+    // Register the ACLs and the topics in the metadata log, which makes a broker serve the copies.
     store.apply([
       ...acls.map((entry) => ({ kind: 'add-acl' as const, entry })),
       ...registrationOf(topics.map(toArrivingTopic), logs, store.image),
@@ -295,6 +301,7 @@ export function* adoptInSteps(
     ]
     const adoption = { root: logDir, node, topics: topics.map(summaryOf), partitions }
     options.beforeFinish?.(adoption)
+    // This ends the journal. If the process is killed before it, the adoption is rolled back.
     copies.finish()
     copies.close()
     for (const text of notes) options.onNote?.(text)
@@ -378,6 +385,7 @@ function guessedCountNotes(topics: readonly PlannedTopic[], image: MetadataImage
  * is new
  */
 function removeNew(logDir: string, namesBefore: ReadonlySet<string> | undefined): void {
+  // The adoption created the directory, so all of it is removed.
   if (namesBefore === undefined) return tryRemoveTree(diskFileSystem, logDir)
   for (const name of readdirSync(logDir)) {
     if (!namesBefore.has(name)) tryRemoveTree(diskFileSystem, join(logDir, name))
@@ -442,6 +450,7 @@ function adoptedPartition(
   }
 }
 
+/** Groups the sources by topic, and chooses the id and the configs of each topic. */
 function planTopics(
   logDir: string,
   sources: readonly AdoptionSource[],
@@ -461,7 +470,8 @@ function planTopics(
       sourcePartitionCount(topic, topicSources),
       ...topicSources.map(({ partition }) => partition + 1),
     )
-    // An adoption that was rolled back may have left the topic without records.
+    // An internal topic may already exist only if it has no records and the same number of
+    // partitions, as it has after an adoption that was rolled back.
     const fits = existing?.partitions.length === count && !topicHasRecords(logDir, topic, image)
     if (existing !== undefined && topic.startsWith('__') && !fits) {
       throw new InvalidArgumentError(`the log directory already has ${topic}`, {
@@ -566,6 +576,10 @@ function saveCheckpoints(logDir: string): () => void {
   }
 }
 
+/**
+ * Writes the offsets of the sources into the destination's checkpoints, and removes the old entries
+ * of sources that have none.
+ */
 function mergeCheckpoints(logDir: string, sources: readonly AdoptionSource[]): void {
   for (const checkpoint of CHECKPOINTS) {
     const merged = readLogDirCheckpoint(diskFileSystem, logDir, checkpoint)

@@ -62,6 +62,8 @@ export function planAdoptedConfigs(
   const layers = layersOf(topic, sources)
   const wasCleaned = sources.some(({ from }) => from.cleaned.has(topic))
   const compaction = compactionOf(topic, { ...layers, wasCleaned })
+  // A guessed cleanup policy is not applied, because compaction would remove records. It only leads
+  // to a note.
   const policy = compaction?.isGuess === true ? undefined : compaction?.policy
   const existed = image?.topics.has(topic) === true
   if (!existed && compaction?.isGuess === true && given[CLEANUP_POLICY] === undefined) {
@@ -70,6 +72,8 @@ export function planAdoptedConfigs(
     )
   }
   const defaults = defaultsIn(image)
+  // A new topic of unknown policy gets `delete` explicitly if it would otherwise inherit compaction
+  // from the destination.
   const own = existed
     ? Object.fromEntries(image.topicConfigs.get(topic) ?? [])
     : copiedConfigs(layers, policy ?? (hasPolicy(defaults, 'compact') ? 'delete' : undefined))
@@ -81,6 +85,7 @@ export function planAdoptedConfigs(
     given,
   )
   const config = { ...own, ...given, ...off }
+  // The result is not needed: this throws if a config is invalid.
   parseLogConfig(existed ? given : config)
   return {
     config,

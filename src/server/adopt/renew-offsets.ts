@@ -30,6 +30,7 @@ export function* renewOffsets(
     for (const batch of log.uncheckedBatches()) replay.add(log.partition, batch)
     return true
   })
+  // A log that is too damaged to be replayed keeps its old commit times.
   if (isRead === undefined) return
   yield
   const leaderEpoch = Math.max(latestEpochIn(log), 0)

@@ -1,7 +1,9 @@
 /**
- * Rehearses the recovery that `kafkats adopt` will run, in a trial, which keeps all changes in
- * memory (storage/opening/trial.ts). The trial yields a permit, which allows the real run only the
- * cuts that the trial has shown (storage/opening/permit.ts).
+ * Rehearses the recovery that `kafkats adopt` will run when it copies partitions (the sources) into
+ * a log directory (the destination). The rehearsal is a trial, which keeps all changes in memory
+ * (storage/opening/trial.ts). A cut is recovery's removal of the end of a log. The trial yields a
+ * permit, which allows the real run only the cuts that the trial has shown
+ * (storage/opening/permit.ts).
  */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -68,6 +70,8 @@ export function tryLogs(
 ): { readonly tried: ReadonlyMap<string, TriedCopy>; readonly permit: Permit } {
   const { configOf, keyed, acceptLoss, onRefused } = options
   const areClosed = sources.every(({ from }) => from.wasClosed)
+  // One clean shutdown marker covers all logs of the destination, so a copy skips recovery only if
+  // the destination and every source have one.
   const cleanShutdown = areClosed && existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))
   const copies = sources.flatMap((source) => {
     const config = configOf(source.topic)
@@ -102,6 +106,7 @@ export function tryLogs(
   return { tried: new Map(copies.map((copy) => [copy.name, copy])), permit }
 }
 
+/** Opens one source in a trial, as its copy will be opened in the destination. */
 function tryLog(
   { fs: below, dir, name, from }: AdoptionSource,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
@@ -110,6 +115,7 @@ function tryLog(
   // The last batch needs no check here, because each copy is checked in full before it is adopted.
   const trial = new Trial(below, { endCheck: 'none' })
   const { fs, permit } = trial
+  // Hide the files that the copy will not have. The trial removes them only in memory.
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }

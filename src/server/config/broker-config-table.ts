@@ -54,6 +54,7 @@ function ownSettings(): [string, BrokerConfigKey][] {
       isDynamic = false,
       check,
     } = row
+    // A row without documentation is left out of the table.
     if (documentation === undefined) return []
     assert(type !== undefined, `Kafka has no setting ${name}, so its row needs a type`)
     return [[name, { type, defaultValue: defaultOf(name, row), documentation, isDynamic, check }]]
@@ -81,6 +82,8 @@ const SYNONYM_CHAINS: readonly (readonly string[])[] = [...TOPIC_CONFIGS.values(
 /** Returns a setting's name and its synonyms in other units, in order of precedence. */
 export function brokerSynonyms(name: string): readonly string[] {
   const chain = SYNONYM_CHAINS.find((names) => names.includes(name))
+  // `log.flush.scheduler.interval.ms` is a fallback for `flush.ms`, but also a setting of its own,
+  // so it is listed alone.
   return chain === undefined || name === 'log.flush.scheduler.interval.ms' ? [name] : chain
 }
 
