@@ -87,10 +87,12 @@ export class CoordinatorLoader<State> {
    */
   loadNext(): boolean {
     const { partitionCount, serves } = this.#policy
+    // The partitions that have been started come first, and then all others by number.
     for (const partition of [...this.#loads.keys(), ...Array(partitionCount()).keys()]) {
       const status = this.#loads.get(partition)?.status ?? 'loading'
       if (status !== 'loading' || !serves(partition)) continue
       this.#load(partition, RECORDS_PER_SLICE)
+      // If the slice ended at a large compressed batch, let another thread decompress it.
       this.#loads.get(partition)?.reader.unpack()
       return true
     }
@@ -128,6 +130,7 @@ export class CoordinatorLoader<State> {
     }
   }
 
+  /** Reads a partition further, and starts its load if necessary. */
   #load(partition: number, records: number): PartitionLoad<State>['status'] {
     const policy = this.#policy
     let load = this.#loads.get(partition)

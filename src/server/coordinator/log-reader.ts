@@ -92,6 +92,8 @@ export class CoordinatorLogReader {
         this.#remainingWeight--
         continue
       }
+      // A slice can end inside any batch but a single uncompressed record, so the others are
+      // copied.
       const own = batch.count === 1 && batch.compressionType === 'none' ? batch : copyOf(batch)
       const codecs = records === Infinity ? undefined : this.#codecs
       this.#currentBatch = withDecompressed(own, codecs, (options) => this.#records(own, options))
@@ -133,6 +135,7 @@ export class CoordinatorLogReader {
       this.#currentBatch = undefined
       return true
     }
+    // A step yields a promise when it waits for another thread to decompress the batch.
     if (step.value instanceof Promise) {
       this.#isUnpacking = true
       void step.value.then(() => (this.#isUnpacking = false))

@@ -19,6 +19,7 @@ import { coordinatorHash } from '../../kafka/internal-topics/coordinator-partiti
  */
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
+/** The states from which a group may enter each state. */
 const VALID_PREVIOUS: Readonly<Record<GroupState, readonly GroupState[]>> = {
   Empty: ['PreparingRebalance'],
   PreparingRebalance: ['Stable', 'CompletingRebalance', 'Empty'],
@@ -48,7 +49,10 @@ interface Support {
   count: number
 }
 
-/** The members of a group, with their indexes and the timers of a rebalance. */
+/**
+ * The members of a group, with their indexes and the timers of a rebalance. `ChurnedMap` is used
+ * like a `Map`.
+ */
 class Roster {
   readonly members = new ChurnedMap<string, ClassicGroupMember>()
   /** The member id of each static member, by its instance id. */
@@ -284,6 +288,7 @@ export class ClassicGroup {
    * with `protocols`.
    */
   freedBytes(member: ClassicGroupMember, protocols: readonly MemberProtocol[]): number {
+    // Large metadata that is replaced stays in `#subscriptions` until the next generation.
     const kept = member.matches(protocols) ? 0 : this.#retainedBytesOf(member)
     return sizeOfProtocols(member.protocols) - kept
   }

@@ -102,6 +102,7 @@ export class ClassicGroupMember {
 
   set protocols(protocols: readonly MemberProtocol[]) {
     this.#protocols = protocols
+    // The list is reversed so that the first protocol of a repeated name wins.
     this.#byName =
       protocols.length > FEW_PROTOCOLS
         ? new Map(protocols.toReversed().map((each) => [each.name, each]))

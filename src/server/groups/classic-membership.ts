@@ -153,6 +153,10 @@ export class ClassicMembership {
     }
   }
 
+  /**
+   * Handles a join without a member id. A static member is added, or replaces its earlier self. A
+   * dynamic member first gets an id to join with, unless its version is too old for that.
+   */
   #joinNew(group: ClassicGroup, request: JoinRequest, answer: (answer: JoinAnswer) => void): void {
     const { groupInstanceId, sessionTimeoutMs } = request
     const memberId = `${groupInstanceId ?? request.clientId}-${randomUUID()}`
@@ -170,12 +174,16 @@ export class ClassicMembership {
     }
   }
 
+  /**
+   * Handles a join with a member id: the second join of a new member, or a join of a current one.
+   */
   #joinAgain(
     group: ClassicGroup,
     request: JoinRequest,
     answer: (answer: JoinAnswer) => void,
   ): void {
     const { memberId, groupInstanceId, protocols } = request
+    // The member returns with the id from MEMBER_ID_REQUIRED, which only dynamic members get.
     if (group.pendingMembers.has(memberId)) {
       if (groupInstanceId === null) this.#addMember(group, request, memberId, answer)
       else answer(refusedJoin('UNKNOWN_SERVER_ERROR', memberId))
@@ -194,6 +202,7 @@ export class ClassicMembership {
       // The client did not receive the answer to its join.
       answer(successfulJoin(group, memberId))
     } else if (state === 'Stable' && isSame && !isLeader) {
+      // An unchanged follower gets the current generation. A join of the leader starts a rebalance.
       answer({ ...successfulJoin(group, memberId), members: [] })
     } else if (state === 'Empty') {
       answer(refusedJoin('UNKNOWN_MEMBER_ID', memberId))
@@ -239,6 +248,7 @@ export class ClassicMembership {
   ): void {
     const leaderBefore = group.leader
     const { groupInstanceId, memberId } = ids
+    // `ids.known` is the member id that the instance had so far, and `memberId` is its new one.
     const member = group.replaceStaticMember(groupInstanceId, ids.known, memberId)
     const before = {
       protocols: member.protocols,
@@ -247,10 +257,12 @@ export class ClassicMembership {
     }
     this.restartSession(group, member)
     group.update(member, { ...request, awaitingJoin: answer })
+    // The leader may already be assigning partitions to the old member id.
     if (group.state === 'CompletingRebalance') {
       this.#prepareRebalance(group)
       return
     }
+    // A join phase is under way, and may have been waiting only for this member.
     if (group.state !== 'Stable') {
       this.#maybeCompleteJoin(group)
       return
@@ -259,6 +271,7 @@ export class ClassicMembership {
       this.#rebalanceOrCompleteJoin(group)
       return
     }
+    // The group stays Stable, so only the new member id must be recorded.
     const error = this.#write(group, memberAssignmentsOf(group))
     if (error !== undefined) {
       group.answerJoin(member, { ...refusedJoin(error, ''), ...generationFieldsOf(group) })
@@ -282,6 +295,7 @@ export class ClassicMembership {
   }
 
   #maybeCompleteJoin(group: ClassicGroup): void {
+    // The first join phase of a group waits out its initial delay, even if all members have joined.
     const isInitial = group.previousState === 'Empty'
     if (group.state === 'PreparingRebalance' && !isInitial && group.hasAllMembersJoined) {
       this.#completeJoin(group)

@@ -186,6 +186,8 @@ export class GroupCoordinator {
       patterns: this.#patterns,
       maxProtocolBytes,
       onConverted: (group, conversion) => {
+        // An upgrade retires the classic group. After a downgrade, `group` is the new classic
+        // group.
         if (conversion === 'upgrade') this.#membership.dismiss(group, 'REBALANCE_IN_PROGRESS')
         else this.#membership.takeOver(group, conversion === 'downgrade')
       },
@@ -282,6 +284,7 @@ export class GroupCoordinator {
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
     try {
+      // Only a regular expression that is new to the group must be validated before the heartbeat.
       if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
         return yield* this.#consumers.heartbeat(request)
       }
@@ -351,6 +354,7 @@ export class GroupCoordinator {
             (error) => ({ error, members: [] }),
           )
     }
+    // For a group that does not exist, the error goes to each member instead of the request.
     if (group !== 'UNKNOWN_MEMBER_ID') return { error: group, members: [] }
     return {
       error: 'NONE',
@@ -362,6 +366,10 @@ export class GroupCoordinator {
     }
   }
 
+  /**
+   * Returns the group, or the error for its client, which is UNKNOWN_MEMBER_ID if it does not
+   * exist.
+   */
   #groupFor(groupId: string): Group | ErrorName {
     if (this.#table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     if (groupId === '') return 'INVALID_GROUP_ID'

@@ -142,6 +142,7 @@ export class DeletedTopicOffsets {
   *#removeUpTo(number: number, maxSlices: number): Pass {
     const isTried = (): boolean => number <= this.#triedUpTo
     let slices = 0
+    // Load as much as is allowed first, but do not wait for another thread to decompress a batch.
     while (!isTried() && slices++ < maxSlices && this.#table.loadNext() && !this.#table.isUnpacking)
       yield
     // One pass serves all topics that were deleted together.
@@ -159,6 +160,8 @@ export class DeletedTopicOffsets {
   *#pass(upTo: number, retryMs: number): Pass {
     const table = this.#table
     try {
+      // A partition that is led here but not loaded waits for a later pass, and one that is not led
+      // here counts as cleared. The token of each load shows whether it was unloaded meanwhile.
       const loads = new Map<number, object>()
       for (const partition of this.#partitionsBehind(upTo)) {
         const load = table.completedLoadOf(partition)

@@ -81,6 +81,7 @@ export class GroupJoins {
     if (isConsumer && request.protocols.some(({ metadata }) => hasInvalidLength(metadata)))
       return refuse('UNKNOWN_SERVER_ERROR')
     const classic = known?.type === 'classic' ? known : undefined
+    // A member that joins again is charged only for the growth of its protocols.
     const before = classic?.findJoining(request)
     const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
     if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
@@ -90,6 +91,7 @@ export class GroupJoins {
       !this.#table.usage.makeRoomForMember(groupId, known)
     )
       return refuse('GROUP_MAX_SIZE_REACHED')
+    // A consumer group that has members takes the classic member in, and keeps its own protocol.
     if (known?.type === 'consumer' && known.members.size > 0) {
       try {
         answer(yield* this.#options.classicMembers.join(known, request))
