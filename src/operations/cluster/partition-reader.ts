@@ -58,7 +58,12 @@ export class PartitionReader implements PartitionPass {
   #batches: BatchFetcher
   readonly #selection: SourceSelection
   #window: RecordWindow
+  /** Counts the records of aborted batches in the range, for the selection's `onLeftOut`. */
   #counter: QuietCounter
+  /**
+   * Whether {@link next} has returned a transactional batch. The first one never takes the fast
+   * path.
+   */
   #hasShownTransaction = false
   /** The queued events, which are returned before any more are fetched. */
   readonly #waiting: ReadEvent[] = []
@@ -72,6 +77,7 @@ export class PartitionReader implements PartitionPass {
    * The detector of records that compaction has removed. It exists only in the passes of a table.
    */
   #gaps: TableGaps | undefined
+  /** The number of offset ranges that the pass has opened, which {@link #extendRange} raises. */
   #rangeCount = 1
   readonly #partFrom: ((offset: bigint) => Promise<FetchedPart>) | undefined
 
@@ -87,6 +93,8 @@ export class PartitionReader implements PartitionPass {
     this.#partFrom = partFrom
     this.#window = this.#newWindow()
     this.#counter = new QuietCounter(this.#window.range)
+    // `findsLatest` marks the first pass of a table, and `chosen` holds the offsets that a later
+    // pass fetches.
     if (selection.findsLatest === true || selection.chosen !== undefined)
       this.#gaps = new TableGaps(selection, batches.range)
   }
@@ -119,6 +127,7 @@ export class PartitionReader implements PartitionPass {
         return found.then((late) => (late && this.#eventOf(late)) ?? this.next())
       }
       if (found === undefined) {
+        // Nothing is available now, but the range is not finished, so the pass stays open.
         if (!this.#batches.isAtEnd) break
         this.#gaps?.end()
         const later = this.#extendRange()
@@ -140,6 +149,7 @@ export class PartitionReader implements PartitionPass {
     const { findsLatest, endOffset } = this.#selection
     const end = this.#batches.range.endOffset
     if (findsLatest !== true || this.#gaps?.hasGap !== true) return undefined
+    // A range that has no end, or that ends where the selection does, cannot be extended.
     if (end === undefined || end === endOffset) return undefined
     if (this.#rangeCount++ < MAX_RANGES) {
       return this.#partFrom?.(end).then(({ batches, openAt }) => {
@@ -152,6 +162,7 @@ export class PartitionReader implements PartitionPass {
         return this.next()
       })
     }
+    // Every range has had a gap, so the pass gives up and reports that the table may lack keys.
     this.#gaps.missed = end
     return undefined
   }
@@ -191,6 +202,8 @@ export class PartitionReader implements PartitionPass {
     const window = this.#window
     const { startOffset, endOffset } = window.range
     window.clear()
+    // The callback returns true for a batch that it has skipped or added to the window, and false
+    // for one that it leaves to `next`.
     this.#batches.passFetched((batch, isAborted) => {
       this.#gaps?.see(batch)
       if (this.#gaps?.missed !== undefined) return false
@@ -215,6 +228,7 @@ export class PartitionReader implements PartitionPass {
    */
   #eventOf(found: FetchEvent): ReadEvent | undefined {
     if (found.kind === 'note') {
+      // The fetcher continues at the note's offset, so the range of selected records starts there.
       const range = { ...this.#window.range, startOffset: found.offset }
       this.#window = new RecordWindow(range, this.#isCommitted)
       return found
@@ -231,10 +245,13 @@ export class PartitionReader implements PartitionPass {
     if (!mayHoldSelected(batch, this.#selection)) return undefined
     const { onLeftOut, delivers = 'given' } = this.#selection
     if (isAborted) this.#counter.leaveOut(batch, onLeftOut)
+    // A pass delivers either the records that a consumer gets (`given`), or only the aborted ones
+    // (`left-out`).
     if (delivers !== (isAborted ? 'left-out' : 'given')) return undefined
     try {
       batch.ensureValid()
-      // The sender of a copy verifies a batch too, unless it is marked.
+      // The flag saves `PartitionSender` from verifying the checksum again when the batch is
+      // copied.
       if (batch instanceof RecordBatch) batch.isCrcVerified = true
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
@@ -243,6 +260,10 @@ export class PartitionReader implements PartitionPass {
     return this.#selected(batch)
   }
 
+  /**
+   * Returns the event for a corrupt batch, and queues a second one that counts its bytes as
+   * skipped.
+   */
   #damage(batch: Batch, error: CorruptBatchError): ReadEvent {
     const { name } = this.#batches
     this.#waiting.push({ kind: 'skipped', file: name, position: 0, bytes: batch.sizeInBytes })

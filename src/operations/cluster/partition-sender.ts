@@ -36,6 +36,9 @@ const NO_PRODUCER = {
 }
 
 export interface PartitionSenderOptions {
+  /**
+   * The id and epoch with which batches are sent, or undefined to send them without idempotence.
+   */
   readonly producer: Producer | undefined
   /** The largest batch that the topic accepts. Larger batches are split. */
   readonly maxBatchBytes: number
@@ -69,6 +72,7 @@ export class PartitionSender {
   readonly #partition: PartitionSendQueue
   readonly #options: PartitionSenderOptions
   #sequence = 0
+  /** The number of records that were sent and that the leader has not acknowledged yet. */
   #unacknowledged = 0
   #builder: BatchBuilder | undefined
   #codec: CompressionType = 'none'
@@ -78,6 +82,10 @@ export class PartitionSender {
     this.#options = options
   }
 
+  /**
+   * Sends the selected records of a batch, or keeps them to be joined with the next ones. `whole`
+   * is the batch itself if it can be sent with its payload unchanged, and undefined otherwise.
+   */
   add({ batch, whole, records }: SourceBatch): void {
     const { compresses, maxBatchBytes, size } = this.#options
     const compressionType = compresses ? batch.compressionType : 'none'
@@ -97,23 +105,30 @@ export class PartitionSender {
     }
   }
 
+  /** Sends the batch that is being built, if there is one. */
   flush(): void {
     const bytes = this.#builder?.build()
     if (bytes !== undefined) this.#send(bytes, this.#builder?.count ?? 0)
     this.#builder = undefined
   }
 
+  /**
+   * Returns whether a batch is so small that its records should be encoded again with the next
+   * ones.
+   */
   #isWorthJoining(whole: RecordBatch): boolean {
     const { size, openCount } = this.#options
     const { sizeInBytes, count, compressionType } = whole
-    // A partition that is idle needs no larger batch.
+    // Joining saves requests only while earlier records await their acknowledgement. An idle
+    // partition can send the batch at once.
     const savesRequests = sizeInBytes * openCount < SMALL_REQUEST_BYTES && this.#unacknowledged > 0
     const isSmall =
       compressionType === 'none'
         ? sizeInBytes < JOINED_BELOW_BYTES || savesRequests
         : sizeInBytes < JOINED_BELOW_BYTES && count < RECOMPRESSED_BELOW_RECORDS
     if (!isSmall) return false
-    // A record that fits the topic only when it is compressed has to stay in the bytes that did fit.
+    // A batch with a large uncompressed payload is not joined, because a record of it may fit the
+    // topic only as it is compressed now.
     return whole.payload().length < size.maxBytes / 2
   }
 
@@ -129,6 +144,8 @@ export class PartitionSender {
       baseOffset: 0n,
       lastOffsetDelta,
       partitionLeaderEpoch: NO_PARTITION_LEADER_EPOCH,
+      // Only the codec is kept, so the copy is not transactional and its timestamp type is
+      // CreateTime.
       attributes: whole.compressionId,
       baseTimestamp,
       maxTimestamp,
@@ -151,6 +168,10 @@ export class PartitionSender {
     this.#partition.send(this.#outgoing(bytes, count))
   }
 
+  /**
+   * Wraps a batch for the send queue, which can split it if it is too large. A single record cannot
+   * be split, so it is compressed again if it does not fit.
+   */
   #outgoing(built: Buffer, count: number): OutgoingBatch {
     const { compresses, maxBatchBytes, size, onAppended } = this.#options
     const bytes = count === 1 && compresses ? recompressedToFit(built, maxBatchBytes) : built

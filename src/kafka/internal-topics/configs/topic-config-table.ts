@@ -473,5 +473,6 @@ export function checkTopicConfigs(
       'Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.',
     )
   }
+  // The result is not needed. The call throws if the log engine rejects the settings.
   parseLogConfig({ ...defaults, ...Object.fromEntries(overrides) })
 }

@@ -36,7 +36,9 @@ export interface CachedCommit {
   readonly type: 'OffsetCommit'
   readonly key: OffsetKey
   readonly value: Mutable<OffsetCommitValue>
+  /** A copy of the value's bytes as they were decoded, with which later commits are compared. */
   readonly bytes: Uint8Array
+  /** The byte position of the commit timestamp in `bytes`. */
   readonly timestampPosition: number
   /** The offset of the record that `value` comes from, while the replay has not applied it. */
   deferredOffset: bigint | undefined
@@ -61,6 +63,7 @@ export class CommitCache {
     const known = this.#commits[this.#keys.find(source, keyStart, keyStart + keyLength)]
     if (known?.bytes.length !== valueLength) return undefined
     const { bytes, timestampPosition, value } = known
+    // All bytes must be equal, except those of the offset and of the timestamp.
     for (let i = 0; i < valueLength; i++) {
       if (i === OFFSET_POSITION || i === timestampPosition) i += INT64_BYTES - 1
       else if (source[valueStart + i] !== bytes[i]) return undefined
@@ -79,6 +82,7 @@ export class CommitCache {
       this.#keys = new ByteStrings()
       this.#commits = []
     }
+    // The fields before the timestamp are read only to find its position.
     const reader = new ProtocolReader(bytes)
     const version = reader.int16()
     reader.startMessage(OFFSET_COMMIT_VALUE, version)

@@ -283,6 +283,8 @@ export class OffsetStore {
     this.#updateTotals(value, before)
     offsets.set(key, this.#stored(value))
     offsets.writtenCount++
+    // The transaction is now recorded as a writer of the key. `others` equals `offsets` if no other
+    // transaction has written the key, and a set is made only for a second writer.
     const others = this.#transactions.get(key) ?? offsets
     if (before === undefined && others !== offsets) this.#overlaps++
     if (others instanceof Set) others.add(offsets)
@@ -351,12 +353,14 @@ export class OffsetStore {
     }
   }
 
+  /** Settles all of a group's offsets of ended transactions at once. */
   #settle(group: string): void {
     for (const offsets of this.#ended.keys()) {
       for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)
     }
   }
 
+  /** Settles the offsets that ended transactions have written for one key. */
   #settleKey(key: OffsetKey): void {
     if (this.#ended.size === 0) return
     const open = this.#transactions.get(key)
@@ -393,6 +397,7 @@ export class OffsetStore {
     this.#updateTotals(undefined, takesEffect ? before : value)
   }
 
+  /** Returns the open or unsettled transactions that have written a key. */
   #transactionsOver(key: OffsetKey): Iterable<PendingOffsets> {
     const open = this.#transactions.get(key)
     if (open === undefined) return []
@@ -499,6 +504,7 @@ export class OffsetStore {
     this.#settle(group)
     for (const map of [this.#committed, this.#transactions]) {
       for (const key of map.keysOf(group)) {
+        // A pending key that also has a committed offset was yielded in the first round.
         if (map === this.#committed || this.get(key) === undefined) yield key
       }
     }

@@ -138,12 +138,15 @@ export class GroupReplay {
       const cursor = this.#cursor
       const source = batch.moveCursor(cursor)
       const { baseOffset } = batch
-      // A transactional commit that is found would overwrite the value of a deferred one.
+      // `CommitCache.find` changes the cached value in place, so a transactional commit would
+      // overwrite a deferred commit of the same key.
       if (transaction !== undefined) this.#applyDeferred()
       while (cursor.next()) {
         const known = this.#commitCache.find(source, cursor)
         const offset =
           cursor.offsetDelta === 0 ? baseOffset : baseOffset + BigInt(cursor.offsetDelta)
+        // A plain commit that the cache has recognized is deferred, because the next commit of its
+        // key is likely to replace it.
         if (known !== undefined && transaction === undefined) {
           if (known.deferredOffset === undefined) this.#deferred.push(known)
           known.deferredOffset = offset
@@ -153,6 +156,7 @@ export class GroupReplay {
         if (record !== undefined) this.#replay(record, offset, transaction)
       }
     } else {
+      // A legacy message set has no cursor, so each of its records is decoded in full.
       for (const { key, value, offset } of batch.records()) {
         const record = this.#read(key, value)
         if (record !== undefined) this.#replay(record, offset, transaction)
