@@ -192,6 +192,7 @@ export class AccessControlList {
       for (const { key } of candidates) {
         for (const entry of holderEntries.get(key) ?? []) {
           const isDenial = entry.permissionType === DENY
+          // Once a permission has been found, only a denial can change the answer.
           if ((isAllowed && !isDenial) || !covers(entry, operation) || !matchesName(entry)) continue
           if (isDenial) return false
           isAllowed = true
@@ -259,7 +260,9 @@ export class AccessControlList {
         yield
       }
       if (permissionType === DENY || !isRelevant(allowed) || hasDenial(holderEntries)) continue
+      // Only a denial of the wildcard could cover this permission, and there is none.
       if (!isPrefix(allowed) && name === WILDCARD) return true
+      // The permission is also covered by a denial of any prefix of its name.
       const isDenied = this.#candidates(resourceType, name).some(
         ({ key, prefixed }) => hasDenial(key) && begins(name, prefixed?.resourceName),
       )
