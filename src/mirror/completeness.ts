@@ -21,8 +21,9 @@ import type { MirrorCopy } from './mirror-copy.ts'
 const DELETE_RETENTION_MS = 86_400_000
 
 /**
- * The status of a topic's records in the mirror, such as `complete`, `behind`, `deleted`, or `held`
- * while a restore keeps the mirror from copying them.
+ * The status of a topic's records in the mirror: `complete` or `behind` while it is copied,
+ * `deleted` in the cluster, `refused` by the cluster's ACLs, `left-out` by the user's selection, or
+ * `held` while a restore keeps the mirror from copying it.
  */
 type RecordsStatus = MirroredTopicState['records']
 
@@ -122,11 +123,13 @@ export class Completeness {
     const hadConfigs =
       ['read', 'outdated'].includes(before.configs) ||
       (this.#mirrorDir.image.topicConfigs.get(name)?.size ?? 0) > 0
+    // If the cluster withholds the configs, those of an earlier run remain as `outdated`.
     const otherwise = hadConfigs ? 'outdated' : 'unread'
     this.#stateFile.change(name, {
       configs: settings === undefined ? otherwise : 'read',
       replicationFactor,
     })
+    // Null means that the risk is unknown. A topic without compaction has none.
     if (before.mayLackTombstones === null && !this.#mayBeCompacted(name))
       this.#stateFile.change(name, { mayLackTombstones: false })
   }
@@ -142,6 +145,8 @@ export class Completeness {
       records,
       ...(hasGap && { lastGapTimestamp: this.#options.now() }),
     })
+    // What the copy of a deleted topic lacks can never be fetched. That is a loss for a mirror that
+    // is meant to keep what the cluster deletes (`--keep`).
     if (records !== 'deleted' || !this.#options.deletions.areKept) return
     const hint = `"kafkats restore" takes the copy as it is with --skip-damaged, and leaves it out with --exclude-topic ${topic}`
     if (before.startTimestamp !== null && before.lastCompleteTimestamp === null) {
@@ -197,6 +202,8 @@ export class Completeness {
     // The times in the state file do not apply to a copy that has lost the end of its log since.
     const recordedMs = lacksLostEnd ? null : (lastCompleteTimestamp ?? startTimestamp)
     const sinceMs = inThisRun ?? recordedMs ?? -Infinity
+    // Without the topic's current configs, its `delete.retention.ms` is unknown, so a time from an
+    // earlier run proves nothing.
     const limitMs =
       configs !== 'read' && inThisRun === undefined
         ? 0
@@ -291,7 +298,10 @@ export class Completeness {
       })
     }
     const has = (records: RecordsStatus): boolean => this.topicsWithStatus(records).length > 0
+    // A topic that is behind and has no copy in this run is not being fetched at all.
     const isFailing = this.topicsWithStatus('behind').some((topic) => !byTopic.has(topic))
+    // The mirror had everything that the cluster had at `completeMs`, even if it is behind again by
+    // now.
     const wasComplete = completeMs > -Infinity && !has('refused') && !has('held') && !isFailing
     const isUnchecked = copies.some((copy) => this.mayLackTombstones(copy))
     this.#stateFile.save({

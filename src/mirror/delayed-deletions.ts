@@ -61,6 +61,8 @@ export class DelayedDeletions {
     const periodOf = (ms: number): number => Math.floor((ms * PERIODS) / this.#keepMs)
     let seen = this.#seen.get(key) ?? []
     if (seen.at(-1)?.offset !== offset) {
+      // Of the deletions that are due, only the latest still matters. The new deletion replaces the
+      // entry of its own period, and those at or above its offset.
       const earlier = seen
         .slice(Math.max(0, seen.findLastIndex(isDue)))
         .filter((each) => each.offset < offset && periodOf(each.seenMs) !== periodOf(now))

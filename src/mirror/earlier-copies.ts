@@ -104,6 +104,8 @@ export class EarlierCopies {
     const listed = await listOffsets(cluster, places, [LOG_START])
     return (topic, { partition, endOffset }) => {
       const at = listed.get(nameOfPartition({ topic, partition }))
+      // `listOffsets` gives a function that looks up a partition's offsets, or an error. After an
+      // error, the records do not count as deleted.
       return typeof at === 'function' && at(LOG_START).offset >= BigInt(endOffset)
     }
   }
@@ -116,12 +118,15 @@ export class EarlierCopies {
     const { mirrorDir, commits, completeness, onNote } = this.#options
     const topic = mirrorDir.image.topics.get(name)
     if (topic?.topicId !== topicId) return
+    // Where the cluster has deleted the restored records again, the copy stays, and will skip their
+    // offsets.
     for (const { partition, baseOffset, endOffset } of refilled.filter((it) =>
       isDeleted(name, it),
     )) {
       if (BigInt(baseOffset) <= mirrorDir.log(name, partition).logEndOffset)
         this.restoredEnds.set(nameOfPartition({ topic: name, partition }), BigInt(endOffset))
     }
+    // The other partitions must begin at their first restored record, unless they already do.
     const starts = new Map(
       refilled
         .filter((each) => !isDeleted(name, each))

@@ -1,7 +1,9 @@
 /**
  * Keeps the set of partitions that a mirror fetches in step with the cluster's topics and with the
  * leases of restores. A lease is a file by which a restore keeps the mirror from changing the
- * topics that it reads (mirror/leases.ts).
+ * topics that it reads (mirror/leases.ts). A refill is a topic that a finished restore has written
+ * back to the cluster, and a restore is in place if it writes to the very topic that the mirror
+ * copies.
  */
 import { join } from 'node:path'
 import { type Catalog, type CatalogTopic, readSettings } from '../kafka/client/catalog.ts'
@@ -96,6 +98,8 @@ export class FollowedTopics {
   ): Promise<void> {
     const { cluster } = this.#options
     const topicIds = new Map(this.#mirrored.map((name) => [name, this.#idOf(name)]))
+    // `listed` has the selected topics of the catalog, and `unlisted` says why selected topics of
+    // the mirror are not in it.
     const { listed, unlisted } = await this.#options.selection.select(cluster, catalog, topicIds)
     const settings = await readSettings(
       cluster,
@@ -109,6 +113,8 @@ export class FollowedTopics {
     this.applyLeases()
     const { failures } = this.#mirrorDir
     const openable = listed.filter(({ name }) => !failures.has(name))
+    // A refill stays in its lease until its topic is listed and can be opened. A mirror that keeps
+    // deleted records first moves its earlier copy away, so that it has no record twice.
     this.#leases.release((refill) => {
       const topic = openable.find(({ name }) => name === refill.targetName)
       if (topic?.topicId === refill.topicId && this.#options.deletions.areKept)
@@ -287,6 +293,8 @@ export class FollowedTopics {
     const chosen = new Set(listed.map(({ name }) => name))
     const { failures } = this.#mirrorDir
     for (const topic of this.#mirrored.filter((name) => !followed.has(name))) {
+      // A listed topic is not followed either because its log cannot be opened, or because it waits
+      // for a restore.
       const ifChosen = failures.has(topic) ? 'behind' : 'held'
       const why = chosen.has(topic) ? ifChosen : (unlisted.get(topic) ?? 'left-out')
       const isChange =

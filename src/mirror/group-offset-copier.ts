@@ -19,6 +19,10 @@ import type { MirrorCopy } from './mirror-copy.ts'
 export class GroupOffsetCopier {
   readonly stored: MirroredOffsets
   readonly #deletions: DelayedDeletions
+  /**
+   * The result of the last `read`. Its `unknown` has the error of each group that could not be
+   * read.
+   */
   #read: GroupCommits | undefined
 
   constructor(log: Log, deletions: DelayedDeletions) {
@@ -66,6 +70,8 @@ export class GroupOffsetCopier {
         (each) => each.offset <= (copies.get(nameOfPartition(each))?.log.logEndOffset ?? -1n),
       ),
     )
+    // An offset is removed only if its partition is being copied, and no restore has a lease on it
+    // (mirror/leases.ts).
     const due = this.stored
       .missingFrom(this.#read)
       .filter((each) => copies.get(nameOfPartition(each))?.isLeased === false)

@@ -21,6 +21,7 @@ import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 export class MirrorLeases {
   readonly #logDir: string
   readonly #onNote: (text: string) => void
+  /** The lease file of an unfinished restore, by the id of each topic that it reads. */
   readonly #paths = new Map<string, string>()
   readonly #inPlace = new Set<string>()
   #finished: readonly MirrorLease[] = []
@@ -53,6 +54,8 @@ export class MirrorLeases {
         continue
       }
       for (const { topicId, isInPlace } of lease.topics) {
+        // A finished restore reads nothing any more, but a topic that it has restored in place must
+        // wait until `release` has settled it.
         if (lease.stage !== 'finished') this.#paths.set(topicId, lease.path)
         if (isInPlace) this.#inPlace.add(topicId)
       }

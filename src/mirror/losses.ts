@@ -41,6 +41,7 @@ export interface MirrorLoss {
   readonly partition: number
   readonly from: bigint
   readonly to: bigint
+  /** Whether the offsets are missing before, between or after the remaining segments. */
   readonly where: 'start' | 'between' | 'end'
   /** Whether the whole log is gone. It may then have begun later than `from`. */
   readonly isWholeLog: boolean
@@ -124,6 +125,8 @@ async function copyAgain(
   const { cluster, logDir, keepMs, onNote } = options
   const source = await clusterRangeOf(loss, options)
   if (source === undefined) return [loss]
+  // `from` and `to` bound the part of the loss that the cluster has. The offsets below it are
+  // deleted there, and those above it lie beyond the high watermark.
   const from = lowest(highest(loss.from, source.from), loss.to)
   let to = highest(from, lowest(loss.to, source.to))
   // A lost end needs no work here, because the mirror's regular fetch continues at the log end
@@ -148,6 +151,7 @@ async function copyAgain(
   // Offsets that the cluster has deleted are no loss with --keep 0, because the mirror would remove
   // them anyway.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
+  // This case is a wholly lost log whose end the cluster still has. Its true start is unknown.
   if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, stateFile, options)
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
   return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
@@ -193,6 +197,8 @@ async function clusterRangeOf(
   const at = (await listOffsets(cluster, [loss], [LOG_START, HIGH_WATERMARK])).get(
     nameOfPartition(loss),
   )
+  // `listOffsets` gives a function that looks up the partition's offsets, or an error. A transient
+  // error must not make the offsets count as lost for good.
   if (at instanceof KafkatsError && isRetriableFetchError(at)) throw at
   if (typeof at !== 'function') return undefined
   const leader = new ClusterPartition(cluster, loss.topic, loss.partition, topic)

@@ -73,6 +73,7 @@ export class LostSegments {
           break
         }
         this.#append(batch.baseOffset < from ? batchFrom(batch, from) : batch, next)
+        // The batch has fewer records than there are offsets from `next` to its end.
         this.skipsOffsets ||= (batch.count ?? Infinity) <= batch.lastOffset - next
         next = batch.lastOffset + 1n
       }
@@ -102,6 +103,8 @@ export class LostSegments {
       last !== undefined &&
       last.bytes + buffer.length <= MAX_SEGMENT_BYTES &&
       lastOffset - last.base <= MAX_OFFSET_DELTA
+    // A new segment begins where the previous batch ended, so that no gap lies between segments,
+    // unless the relative offsets would then overflow.
     const draft = fits ? last : this.#begin(highest(next, lastOffset - BigInt(MAX_OFFSET_DELTA)))
     draft.file.write(buffer, draft.bytes)
     draft.bytes += buffer.length
@@ -123,6 +126,7 @@ export class LostSegments {
     const before = segmentBases(fs, dir).findLast((base) => base < this.#gapStart)
     if (before !== undefined && first?.base === this.#gapStart) this.#removeIndexes(before)
     for (const { base, bytes } of this.#drafts) {
+      // The fixed modification time marks the segment as empty on purpose.
       if (bytes === 0) restoreModified(fs, this.#draftPath(base), GAP_MARK_MODIFIED_MS)
       this.#removeIndexes(base)
       fs.rename(this.#draftPath(base), join(dir, logFileName(base)))

@@ -126,6 +126,7 @@ export class MirrorCopy extends PartitionCopy {
     const skipped = endOfUncleaned(records, this.log.logEndOffset)
     if (skipped === undefined) return
     onCleaned()
+    // `onCleanedEnd` concerns only compaction within the offsets that the mirror once had and lost.
     if (skipped >= lostEndOffset || this.#hasCleanedEnd) return
     this.#hasCleanedEnd = true
     onCleanedEnd()
@@ -147,9 +148,13 @@ export class MirrorCopy extends PartitionCopy {
     const { deletions, onNote } = this.#options
     const { records, logStartOffset = -1n } = data
     const key = `${this.topicId}/${this.partition}`
+    // The copy follows the leader's log start offset only as far as `--keep` allows, and not at all
+    // under a lease. -1 leaves its log start offset as it is.
     const due =
       logStartOffset < 0n || this.isLeased ? undefined : deletions.observe(key, logStartOffset)
     if (this.#keepsRecords && Buffer.isBuffer(records)) {
+      // The cluster has deleted all that the copy has, and continues with the copy's first record,
+      // as it does after a restore that left no lease.
       if (logStartOffset === this.log.logEndOffset && repeatsStart(this.log, records)) {
         onNote(
           `${this.name} repeats its first record at offset ${logStartOffset}; if it was restored, this mirror has those records twice, and a new one has them once`,
@@ -171,7 +176,11 @@ export class MirrorCopy extends PartitionCopy {
     const { deletions, lostEndOffset, restoredEndOffset, wasComplete, onNote, onGap } =
       this.#options
     const follow = (): void => this.#countRemoved(() => super.outOfRange(range))
+    // Retention has not overtaken the copy, so a follower's handling applies.
     if (range.logStartOffset <= log.logEndOffset) return follow()
+    // Retention has overtaken a first copy, which has never been complete. That is no gap: the copy
+    // starts at the leader's log start offset, and saves any records that it must keep, unless it
+    // is leased or belongs to a repartition topic.
     const isBeginning = !wasComplete() && (log.sizeInBytes === 0 || this.emptyMs !== undefined)
     if (isBeginning && !this.#keepsRecords) return follow()
     if (isBeginning && !this.isLeased && !isRepartitionTopic(this.topic))
@@ -181,6 +190,8 @@ export class MirrorCopy extends PartitionCopy {
     const first = highest(log.logEndOffset, lostEndOffset, restoredEndOffset)
     const isMissed = first < range.logStartOffset
     if (isMissed) onGap(first, range.logStartOffset - 1n)
+    // The copy starts over if it has nothing to keep. With `--keep`, even an empty copy fills the
+    // offsets that it has missed.
     if (!this.#keepsRecords && !(isMissed && deletions.areKept)) return follow()
     for (const offset of fillGap(log, range.logStartOffset)) {
       onNote(
@@ -202,6 +213,7 @@ export class MirrorCopy extends PartitionCopy {
     )
   }
 
+  /** Whether the copy has records that must outlast their deletion in the cluster. */
   get #keepsRecords(): boolean {
     return (this.#options.deletions.areKept || this.isLeased) && this.log.sizeInBytes > 0
   }

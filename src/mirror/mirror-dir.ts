@@ -145,6 +145,8 @@ export class MirrorDir {
       acceptLoss: !keepsDeleted,
       ignoresLostOffsets: true,
       alwaysRebuilds: true,
+      // The logs are opened before the metadata store, so until then their configs come from the
+      // image that was read above.
       configOf: (topic) =>
         logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic), keepsDeleted),
       onLocked,
@@ -268,6 +270,8 @@ export class MirrorDir {
     const strays = reconcilePartitionDirs(this.#store.image.topics, this.logs)
     for (const log of this.logs.offline.values()) {
       const error = errorOf(log)
+      // A log that cannot be opened fails only its own topic, unless it holds the groups' offsets
+      // or the error concerns more than that log.
       if (log.topic === OFFSETS_TOPIC || !isLocalToLog(error)) throw error
       this.#failures.set(log.topic, error)
     }

@@ -233,6 +233,8 @@ export class Mirroring {
     let refreshedAt = Date.now()
     let retryMs = FIRST_RETRY_MS
     while (!this.#isAborted && this.#hasMoreWork()) {
+      // After a failure or a change, the next refresh is due after a delay that doubles up to
+      // `LAST_RETRY_MS`.
       const left =
         refreshedAt + Math.min(this.#isStale ? retryMs : Infinity, refreshMs) - Date.now()
       if (left > 0) {
@@ -245,6 +247,7 @@ export class Mirroring {
         await this.#refresh()
         this.#refreshFailure = undefined
       } catch (error) {
+        // A failure that continues keeps its first `sinceMs`.
         this.#refreshFailure = {
           sinceMs: Date.now(),
           ...this.#refreshFailure,
@@ -266,6 +269,8 @@ export class Mirroring {
    */
   #hasMoreWork(): boolean {
     const { isOver, isStopped } = this.#fetcher
+    // The fetcher is stopped when it will fetch no more. With `once`, it is over when it has
+    // nothing left to copy, and a comparison may still give it a topic to copy anew.
     if (isStopped) return false
     if (isOver || this.#options.once !== true) this.#comparisons.begin()
     return !isOver || this.#comparisons.isRunning
@@ -289,6 +294,8 @@ export class Mirroring {
     // Readers of the directory rely on its checkpoint files.
     await this.#mirrorDir.logs.checkpoint()
 
+    // The first refresh starts the fetcher only after the groups' offsets are read, so that the
+    // copies reach those offsets. A run with `once` reads them only that one time.
     if (!isFirst) this.#fetcher.refresh()
     if (!isFirst && once) return
     await this.#commits?.read(cluster, mayRepeat)
