@@ -52,6 +52,8 @@ export function readSmallBlock(block: Lz4Span, target: Lz4Span): number {
       for (let byte = 255; byte === 255 && at <= end; length += byte) byte = from.getUint8(at++)
     length += MIN_MATCH_BYTES
     if (distance === 0 || out - distance < first || out + length > limit) return -1
+    // A match may overlap its own output. The steps move 4 bytes at a time, so a nearer match is
+    // copied byte by byte.
     if (distance >= 4) copyInSteps(to, out - distance, to, out, length)
     else for (let i = out; i < out + length; i++) to.setUint8(i, to.getUint8(i - distance))
     out += length

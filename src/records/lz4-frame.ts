@@ -164,6 +164,8 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
  * {@link readLz4}.
  */
 export function readSmallLz4({ words, start, end }: Lz4Span, target: Lz4Span): number {
+  // The block follows the 7 bytes of the header and its own length of 4, and the end mark follows
+  // it.
   const block = { words, start: start + 11, end: end - 4 }
   const isUsual =
     block.start < block.end &&

@@ -9,5 +9,6 @@ export function isPlaceholder(batch: Batch): boolean {
   // A read calls this for every batch, so the cheap tests come before the timestamp, which needs a
   // bigint.
   if (!batch.isControl && batch.count !== 0) return false
+  // An abort marker has a producer id, and the empty batch has none.
   return batch.isControl === batch.hasProducerId && batch.maxTimestamp === NO_TIMESTAMP
 }

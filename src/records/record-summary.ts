@@ -74,6 +74,7 @@ export function recordSummaryOf(batch: RecordBatch, options: ReadRecordsOptions)
   const { buffer, count } = batch
   const { bounds, maxDecompressedBytes = DEFAULT_MAX_DECOMPRESSED_BYTES } = options
   const isCompressed = batch.compressionId !== 0
+  // A stored summary was made without checking any bounds, so it is used only if there are none.
   if (bounds === undefined) {
     const known = builtBatches.get(buffer)
     if (known?.crc === batch.crc && known.payloadBytes <= maxDecompressedBytes) return known.summary
@@ -142,6 +143,7 @@ function summaryOfPlain(bytes: Buffer, start: number, count: number): RecordSumm
     if (value >= 0x4000) value = (value & 0x3fff) | ((bytes[at++] ?? 0) << 14)
     if (value === NULL_LENGTH) value = 0
     if (((length | value) & NEGATIVE_OR_LONGER) !== 0) return undefined
+    // The value must be followed only by the record's last byte, which is a header count of 0.
     if (at + (value >> 1) !== end - 1 || bytes[end - 1] !== 0) return undefined
     if (time < minTime) minTime = time
     if (time > maxTime) maxTime = time

@@ -275,6 +275,7 @@ export class RecordTable {
       const recordEnd = this.#at + length
       const timeAt = ++this.#at
       let timeDelta = this.#varint(bytes)
+      // `#varint` has moved the position beyond the end if the delta has more than four bytes.
       if (this.#at > end) timeDelta = this.#varlong(bytes, timeAt)
       const offsetDelta = this.#varint(bytes)
       const keyLength = this.#varint(bytes)

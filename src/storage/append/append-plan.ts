@@ -55,6 +55,7 @@ export interface LeaderAppendParams {
   readonly trustsRecords?: boolean | undefined
   /** @internal See `LogAppend.trustsChecksum`. */
   readonly trustsChecksum?: boolean | undefined
+  /** Whether the topic's `max.message.bytes` is ignored. `bounds.batchBytes` still applies. */
   readonly ignoresRecordSize?: boolean | undefined
   /** The partition's name as `topic-partition`, for error messages. */
   readonly topicPartition: string

@@ -84,6 +84,9 @@ export class BatchWorkers implements BatchCodecs {
       attempt(this.#slow, withOrdinaryLimits(bytes, params, ORDINARY_COMPRESSED_BYTES)).catch(
         ifTooLarge(() => attempt(this.#slow)),
       )
+    // There are up to three attempts, and each runs only if the one before exceeded its limits: the
+    // quick queue, the slow queue with ordinary limits, and the slow queue with the caller's
+    // limits. A topic that prescribes a codec begins with the second.
     const prepared = await (['producer', 'none'].includes(params.config.compressionType)
       ? attempt(this.#quick, withOrdinaryLimits(bytes, params, COMPRESSED_PER_STEP)).catch(
           ifTooLarge(runInSlowQueue),
@@ -102,6 +105,8 @@ export class BatchWorkers implements BatchCodecs {
     origin: BatchOrigin,
     signal?: AbortSignal,
   ): Promise<Buffer> {
+    // The worker takes over the memory of its input, so it gets a copy, which is made in steps to
+    // keep the event loop responsive.
     const own = zeroedBuffer(bytes.length)
     for (let at = 0; at < bytes.length; at += BYTES_PER_STEP) {
       if (at > 0) await new Promise((resolve) => setImmediate(resolve))

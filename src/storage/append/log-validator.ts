@@ -122,6 +122,8 @@ export function validateAndAssignOffsets(
   }
   const { sourceCompression, targetCompression } = params
   const compressed = sourceCompression !== 'none' || targetCompression !== 'none'
+  // A v2 batch can stay in place if it has the topic's codec already. An uncompressed control batch
+  // is never compressed.
   let inPlace =
     first.magic === 2 &&
     (sourceCompression === targetCompression || (sourceCompression === 'none' && first.isControl))
@@ -138,6 +140,8 @@ export function validateAndAssignOffsets(
     if (compressed && !records.consecutive) inPlace = false
     count += records.count
   }
+  // The batch was checked in place, but must be rebuilt because its offsets are not consecutive, so
+  // its records have yet to be collected.
   if (!inPlace && first.magic === 2 && kept.length === 0) {
     for (const record of recordsToRebuild(first, params)) kept.push(record)
   }
@@ -377,7 +381,7 @@ function checkAnyRecords(batch: RecordBatch, params: ValidationParams): CheckedR
   return { count, maxTimestamp, consecutive }
 }
 
-/** Validates the records of a batch that will be rebuilt, and adds them to `kept`. */
+/** Validates the records of a batch that will be rebuilt, and adds them to `validRecords`. */
 function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[]): CheckedRecords {
   const errors = new RecordErrors(batch, params)
   let count = 0
@@ -400,6 +404,10 @@ function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[])
   return { count, maxTimestamp, consecutive: false }
 }
 
+/**
+ * Writes the offsets and the leader epoch into the batch's header. The checksum covers neither, so
+ * it is computed again only if the timestamp fields change too.
+ */
 function assignInPlace(
   bytes: Buffer,
   batch: RecordBatch,

@@ -55,6 +55,7 @@ export function checkOrdinaryRecords(
     return undefined
   const oldest = base + minDelta
   const newest = base + maxDelta
+  // If every timestamp is -1, which means none, the limits do not apply.
   const hasTimes = oldest !== -1 || newest !== -1
   if (hasTimes && (oldest < now - before || newest > now + after)) return undefined
   return { count, maxTimestamp: Math.max(newest, -1), consecutive: isConsecutive }

@@ -50,6 +50,7 @@ export class PreparationQueue {
   #startedAt = 0
   readonly #maxMs: number
   #worker: Worker | undefined
+  /** Whether the worker has sent `'ready'`, which it does once it has loaded its modules. */
   #isReady = false
   #current: Job | undefined
   #timer: NodeJS.Timeout | undefined
@@ -89,6 +90,7 @@ export class PreparationQueue {
     if (this.#current !== undefined) return
     const { ordinary, huge } = this.#waiting
     if (ordinary.isEmpty || huge.isEmpty) this.#hugeLeadMs = 0
+    // If both kinds are waiting, the one that has had less of the thread's time goes next.
     const job = (!ordinary.isEmpty && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
     if (job.signal?.aborted === true) return this.#skip(job, cancelledError())

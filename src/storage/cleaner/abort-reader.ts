@@ -54,6 +54,8 @@ export class AbortReader {
    */
   *catchUp(offset: bigint): Steps<void> {
     for (;;) {
+      // `CleanedTransactions.catchUp` opens a limited number of the added transactions, and returns
+      // true while more are left.
       do yield
       while (this.#transactions.catchUp(offset))
       const end = this.#loadedUpTo

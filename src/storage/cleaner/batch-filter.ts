@@ -117,6 +117,7 @@ function* filterRecords(
     if (batch.magic >= 2) return emptyBatch(batch)
     throw new InvalidRecordError('only batches of magic 2 can be kept empty', batch.place)
   }
+  // A message of magic 0 or 1 is always rebuilt, as a v2 batch.
   const isUnchanged = batch.magic >= 2 && retainedCount === retained.length
   const needsHorizon =
     (containsTombstones || containsMarkerForEmptyTxn) && batch.deleteHorizonMs === undefined

@@ -167,6 +167,9 @@ export class Cleaner {
     const { segments, context } = this.#local
     const { firstDirtyOffset } = this.#params
     const cleanBefore = segments.range(0n, firstDirtyOffset).at(-1)
+    // Messages of magic 0 and 1 have no delete horizon. Their tombstones are kept if their segment
+    // was modified after this time, which is `delete.retention.ms` before that of the last segment
+    // below the first dirty offset.
     const legacyHorizonMs =
       cleanBefore === undefined
         ? 0
@@ -279,6 +282,7 @@ export class Cleaner {
       }
       if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
     }
+    // The check for lost records is made here only if the whole segment was read.
     if (start === 0) this.#refuseLoss(segment, check.nextOffset)
     return false
   }
@@ -316,6 +320,7 @@ export class Cleaner {
       lastOffset > baseOffset ? lastOffset : -1n,
       lastEntry.timestamp > 0n ? lastEntry.offset : -1n,
     )
+    // Only an indexed offset in the gap between the last batch and the next segment proves a loss.
     if (indexed < end || indexed >= next) return
     throw new CorruptBatchError(
       `records are lost: the segment ends before offset ${end}, but its index names offset ${indexed}`,
@@ -517,6 +522,8 @@ class CleanerFilter implements BatchFilter {
     const canDiscard = batch.isControl
       ? transactions.onControlBatch(batch)
       : transactions.onDataBatch(batch)
+    // An aborted batch loses its records at once. A marker without data stays until its delete
+    // horizon.
     this.#discardsRecords = batch.isControl
       ? canDiscard && deleteHorizonMs !== undefined && deleteHorizonMs <= this.now
       : canDiscard
@@ -546,9 +553,12 @@ class CleanerFilter implements BatchFilter {
     const { map, removesBelow, keepsTombstonesFrom } = this.#params
     const { key, offset } = record
     if (removesBelow !== undefined && offset < removesBelow) return false
+    // The map does not cover this offset, so nothing is known about the record's key.
     if (offset > map.latestOffset) return true
+    // A record is removed if it has no key, or a later record has the same key.
     if (key === null || offset < map.get(key)) return false
     if (record.value !== null) return true
+    // The record is a tombstone, and the last record of its key.
     if (keepsTombstonesFrom !== undefined && offset >= keepsTombstonesFrom) return true
     const { deleteHorizonMs } = batch
     return batch.magic < 2

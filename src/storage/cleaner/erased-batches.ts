@@ -63,6 +63,8 @@ export class ErasedBatches {
     if (alwaysStays(batch) || (count !== 0 && !erasure.reaches(baseOffset, lastOffset))) {
       return { losesRecords: false, keepsRecords: count !== 0, endOffset: end }
     }
+    // The records of a batch that is selected whole are not decoded. `count` is undefined for a
+    // compressed message of magic 0 or 1.
     let losesRecords = count !== 0 && erasure.takesWhole(batch)
     let keptEnd: bigint | undefined
     for (const record of losesRecords ? [] : batch.records()) {
@@ -87,6 +89,8 @@ export class ErasedBatches {
    */
   *remainsOf(batch: Batch, maxTimestamp: bigint): Generator<Batch, void> {
     const { losesRecords, keepsRecords } = this.effectOn(batch)
+    // What remains is the batch without its erased records, the unchanged batch, or nothing if it
+    // was empty already.
     const rest = losesRecords
       ? this.#withoutErased(batch)
       : keepsRecords || alwaysStays(batch)
@@ -94,6 +98,7 @@ export class ErasedBatches {
         : undefined
     if (rest !== undefined) yield rest
     const baseOffset = rest === undefined ? batch.baseOffset : rest.lastOffset + 1n
+    // An empty batch covers the offsets that the remains do not reach, if the log still needs them.
     if (baseOffset > batch.lastOffset || !this.#isNeeded(batch)) return
     this.#erasure.onEmptyBatch?.(batch.lastOffset)
     yield batchAt(emptyBatch(batch, { baseOffset, maxTimestamp }))

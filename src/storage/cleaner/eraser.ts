@@ -64,14 +64,18 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
   const swaps: NewSegment[][] = []
   // The new segment that the next source segment must go into, in the two cases above.
   let pendingSegment: NewSegment | undefined
+  // The offset after the last batch that remains in the segments planned so far.
   let keptEnd = 0n
   for (const [i, segment] of segments.entries()) {
     const end = segments[i + 1]?.baseOffset ?? logEndOffset
     // An empty active segment stays as it is if only its base offset preserves the log end offset.
     const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
+    // A segment also cannot join the pending one if its offsets would not fit there.
     if (holdsLogEnd || end - (pendingSegment?.baseOffset ?? end) > MAX_OFFSET_DELTA)
       pendingSegment = undefined
     if (
+      // A segment without selected offsets is rewritten only to follow a changed one, and only if
+      // it is intact.
       !erasure.reaches(segment.baseOffset, end - 1n) &&
       (pendingSegment === undefined || !isIntact(local, segment))
     ) {
@@ -85,6 +89,8 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
     if (target.sources.length === 0) swaps.at(-1)?.push(target)
     target.sources.push(segment)
     keptEnd = effect.endOffset ?? keptEnd
+    // The next segment joins this one if no record is left, and begins at this one's new end if it
+    // has lost its last batches.
     if (!effect.keepsRecords) pendingSegment = target
     else pendingSegment = effect.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
   }
@@ -105,6 +111,8 @@ function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): vo
   const before = planned ?? { baseOffset: source.baseOffset, sources: [source] }
   if (logEnd.offset - before.baseOffset > MAX_OFFSET_DELTA) return
   before.sources.push(...last.sources)
+  // Remove `last`, which ends the last group. The segment before it takes its place, unless that is
+  // planned already.
   const rest = swaps.pop()?.slice(0, -1) ?? []
   if (planned === undefined) rest.push(before)
   if (rest.length > 0) swaps.push(rest)
@@ -147,6 +155,7 @@ function takeSnapshotAt(
   producerState.takeSnapshotOf(draft)
 }
 
+/** Writes the new segments of one group, and swaps them in for their sources. */
 function rewrite(
   { local, producerState }: ErasedLog,
   swap: readonly NewSegment[],

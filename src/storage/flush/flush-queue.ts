@@ -1,4 +1,3 @@
-// `setImmediate` is imported because a test that runs beside the broker may replace the global one.
 import { FairQueue } from '../../base/collections/queues.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
 
