@@ -36,6 +36,8 @@ export function mergeSettings(
   given: ConfigProperties,
   stronger: ConfigProperties,
 ): ConfigProperties {
+  // Settings that differ only in their unit share the name of the one in milliseconds. A fallback
+  // with the factor 1 is a setting of its own, and keeps its name.
   const same = (name: string): string => {
     const isSameUnit = !Object.hasOwn(OTHER_UNITS, name) || OTHER_UNITS[name]?.[1] === 1n
     return isSameUnit ? name : millisecondName(name)
@@ -69,11 +71,17 @@ export class BrokerConfig {
   readonly #values: ReadonlyMap<string, string>
   /** The topic defaults that follow from `given`, under the topic-level names. */
   readonly #givenDefaults: ConfigProperties
+  /** The topic defaults that were given under topic-level names. They override `#givenDefaults`. */
   readonly #ownDefaults: ConfigProperties
   #dynamic: () => DynamicSettings = () => NONE
   /** The dynamic settings from which the cached `#defaults` were computed. */
   #defaultsOf: DynamicSettings | undefined
+  /**
+   * The cached value of `topicDefaults`: `#givenDefaults`, then `#ownDefaults`, then the dynamic
+   * settings.
+   */
   #defaults: ConfigProperties = {}
+  /** The cached value of `maxBatchBytes`, with the dynamic settings from which it was computed. */
   #maxBatch: { readonly of: DynamicSettings; readonly bytes: number } | undefined
 
   /**

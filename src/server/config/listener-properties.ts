@@ -106,6 +106,7 @@ function parseListeners(setting: string, text: string): ReadonlyMap<string, Endp
     if (each === '') continue
     const { name = '', host = '', port } = LISTENER.exec(each)?.groups ?? {}
     const number = Number(port ?? Number.NaN)
+    // The negation also catches NaN, which stands for text that does not match the pattern.
     if (!(number <= HIGHEST_PORT)) {
       throw new InvalidConfigError(`${setting}: "${each}" is not a listener`, {
         hint: 'a listener is NAME://HOST:PORT, such as PLAINTEXT://127.0.0.1:9092',

@@ -133,6 +133,8 @@ function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): 
   const controllers = controllersOf(properties, joinsCluster)
   const [main, ...others] = listenersOf(properties, joinsCluster)
   const { listener, keystore, minVersion, sasl } = withListenerSecurity(properties, main, options)
+  // In a cluster, a certificate or users that are given elsewhere apply only to the inter-broker
+  // listener.
   const clientListeners = others.map((other) =>
     withListenerSecurity(properties, other, joinsCluster ? {} : options),
   )
@@ -152,6 +154,8 @@ function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): 
   )
   if (!joinsCluster) refuseOtherMetadata(properties, logDirs ?? [])
   const rack = properties.get('broker.rack')
+  // This must follow every other use of `properties`, because the names that nothing has asked for
+  // become `brokerConfig` or notes.
   const { unread } = properties
   return {
     nodeId,

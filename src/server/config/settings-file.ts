@@ -80,6 +80,7 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
     hasUsers: given.sasl !== undefined,
     given: {
       ...given.brokerConfig,
+      // An empty value counts as unset, so the file's `broker.id` cannot contradict the given id.
       ...(nodeId !== undefined && { 'node.id': String(nodeId), 'broker.id': '' }),
       ...(rack !== undefined && { 'broker.rack': rack }),
       ...(controllers !== undefined && {
@@ -99,6 +100,7 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
     dir,
     moreDirs,
     listen: listen ?? { host: listener.host, port: listener.port },
+    // The file's advertised address applies only if the bound address comes from the file too.
     advertise: given.advertise ?? (listen === undefined ? advertisedBy(listener) : undefined),
     nodeId: found.nodeId,
     controllers: found.controllers,

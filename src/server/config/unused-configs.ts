@@ -141,6 +141,8 @@ function hintForUnknown(name: string): string {
  */
 function findNearestSetting(name: string, maxTypos: number): string | undefined {
   const typed = name.replace(/[^!-~]/g, '').toLowerCase()
+  // In `listener.name.LISTENER[.MECHANISM].SETTING`, the one or two parts after `listener.name` are
+  // the user's own, so the candidates copy them.
   const parts = typed.split('.').slice(2)
   const prefixes = [1, 2]
     .filter((count) => count < parts.length)

@@ -1,6 +1,7 @@
 import { BrokerRefusedError } from '../../base/errors.ts'
 import type { Log, BatchWorkers } from '../../storage/index.ts'
 
+/** The worker threads that prepare a batch for its append, which may recompress it. */
 type Thread = Pick<BatchWorkers, 'prepare'>
 
 /** The approximate memory of a waiting append, without its batch. */

@@ -59,6 +59,7 @@ export function recycle(buffer: Buffer): void {
   expiry ??= setTimeout(freeKeptBuffers, KEPT_MS).unref()
 }
 
+/** Releases the memory of all buffers in the pool that are not in use. */
 export function freeKeptBuffers(): void {
   clearTimeout(expiry)
   for (const memory of [...free.values()].flat()) freeBuffer(new Uint8Array(memory, 0))

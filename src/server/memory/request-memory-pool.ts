@@ -24,6 +24,10 @@ class Frame implements Allocation {
   readonly bytes: number
   /** The key of the API reserve that the frame may use. Undefined if it is too large for one. */
   apiKey: number | undefined
+  /**
+   * A frame also becomes `refused` when it is released, because it then neither holds nor awaits
+   * memory.
+   */
   state: 'admitted' | 'waiting' | 'refused' = 'refused'
   /** Called when a waiting frame is admitted. */
   readonly onAdmitted: () => void
@@ -84,10 +88,11 @@ export class RequestMemoryPool {
   #bytes = 0
   /** The part of `#bytes` that is not in a reserve. */
   #inShared = 0
-  /** The frame that occupies the reserve, if any. */
+  /** The frame that occupies the large reserve, which takes a frame of any size. */
   #reserve: Frame | undefined
   /** The frames that wait for admission, oldest first. */
   readonly #waiting = new Set<Frame>()
+  /** The frame that occupies each API reserve, by the reserve's key. */
   readonly #apiReserves = new Map<number, Frame>()
   /**
    * The waiting frames that fit an API reserve. The API that has waited longest comes first, and no
@@ -138,6 +143,8 @@ export class RequestMemoryPool {
     ownKey = 0,
     standing: ConnectionStanding = 'known',
   ): Allocation {
+    // Choose the key of the API reserve. Produce has the API key 0 and Fetch has 1, so 2 stands for
+    // all other APIs of new connections.
     const apiKey = {
       known: ownKey,
       new: NEW_CONNECTION_KEYS + Math.min(ownKey, 2),
@@ -166,11 +173,19 @@ export class RequestMemoryPool {
     return frame
   }
 
+  /**
+   * Whether the shared part has room for a frame, and then still has as much free as the frame
+   * takes, and what {@link LEFT_FREE} requires.
+   */
   #fits(bytes: number): boolean {
     const part = LEFT_FREE.find(({ aboveBytes }) => bytes > aboveBytes)?.part ?? 0
     return this.#sharedBytes - this.#inShared - bytes >= Math.max(bytes, part * this.#sharedBytes)
   }
 
+  /**
+   * Admits a frame to the shared part, or else to the large reserve. Returns false if neither has
+   * room.
+   */
   #take(frame: Frame): boolean {
     if (this.#fits(frame.bytes)) {
       this.#admitToShared(frame)
@@ -193,11 +208,16 @@ export class RequestMemoryPool {
     return true
   }
 
+  /**
+   * Frees the API reserve with the key `from`, and admits the oldest frame of the first waiting API
+   * that has no reserve.
+   */
   #passOnApiReserve(from: number): void {
     this.#apiReserves.delete(from)
     for (const [apiKey, frames] of this.#waitingByApi) {
       const [first] = frames
       if (first === undefined || !this.#takeApiReserve(first)) continue
+      // Move the API to the end of the map, so that the waiting APIs take turns.
       this.#waitingByApi.delete(apiKey)
       this.#waitingByApi.set(apiKey, frames)
       this.#endWaiting(first)

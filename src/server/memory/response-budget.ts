@@ -63,6 +63,8 @@ export class ResponseBudget {
   add(response: UnsentResponse): void {
     if (response.bytes < SMALL_BYTES) return
     const { lane, grownLane = lane } = response
+    // Far above the limit, the request's own lane is paused after all, so that no more such
+    // responses arise.
     const blamed = this.#bytes < MAX_EXCESS * this.#limitBytes ? grownLane : lane
     const own = this.#lanes.get(blamed) ?? { responses: new Set(), bytes: 0 }
     this.#lanes.set(blamed, own)
@@ -94,6 +96,10 @@ export class ResponseBudget {
     }
   }
 
+  /**
+   * Adds `bytes`, which may be negative, to a lane's total, and then pauses or resumes every lane
+   * as the new totals require.
+   */
   #count(changed: LaneResponses, bytes: number): void {
     changed.bytes += bytes
     this.#bytes += bytes

@@ -2,6 +2,9 @@
  * Applies a `MetadataChange` to a `MetadataImage`, which is the broker's immutable view of the
  * cluster's metadata. Each change yields a new image that shares its unchanged maps with the old
  * one.
+ *
+ * `topicsRevision` and `creationRevision` are empty objects of which only the identity counts. A
+ * change of any topic replaces the first, and the creation of a topic also replaces the second.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -148,6 +151,7 @@ export function applyChange(
     case 'configure': {
       const { type, name } = change.resource
       if (type === 'broker') {
+        // An empty resource name stands for the default of all brokers.
         const layer = name === '' ? 'clusterConfigs' : 'nodeConfigs'
         const next = { ...image, [layer]: withChanges(image[layer], change.values) }
         return { ...next, brokerConfigs: new Map([...next.clusterConfigs, ...next.nodeConfigs]) }
@@ -172,6 +176,7 @@ export function applyChange(
       else scramCredentials.set(user, own)
       return { ...image, scramCredentials }
     }
+    // The image does not hold ACLs.
     case 'add-acl':
     case 'remove-acl':
       return image

@@ -187,7 +187,10 @@ function topicIdOf(fs: FileSystem, dir: string): string | undefined {
 class FoundTopics {
   readonly byName = new Map<string, FoundTopic>()
   readonly #logDir: string
-  /** Whether the first of two contradictory directories wins, or the second causes an error. */
+  /**
+   * What happens when directories contradict each other: with `first` the first one wins, and with
+   * `refused` the second causes an error.
+   */
   readonly #contradictions: 'first' | 'refused'
 
   constructor(logDir: string, contradictions: 'first' | 'refused' = 'refused') {
@@ -220,6 +223,7 @@ class FoundTopics {
   }
 }
 
+/** Collects the topics of the open and the offline logs. See `FoundTopics` for `contradictions`. */
 function topicsIn(
   fs: FileSystem,
   logs: BrokerLogs,
@@ -231,6 +235,8 @@ function topicsIn(
   }
   for (const { topic, partition, dir } of logs.offline.values()) {
     const path = join(dir, PARTITION_METADATA_NAME)
+    // A read-only broker (`first`) ignores an unreadable `partition.metadata`, for which
+    // `topicIdOf` would throw.
     const isLeftOut =
       contradictions === 'first' && readFailureOf(fs, path, readPartitionMetadata) !== undefined
     const topicId = isLeftOut ? undefined : topicIdOf(fs, dir)
@@ -263,5 +269,6 @@ export function producerIdAbove(logs: LogManager): bigint {
       }
     }
   }
+  // Round up to the start of the next block. The last factor makes the result 0 if no id was found.
   return (greatest / PRODUCER_ID_BLOCK + 1n) * PRODUCER_ID_BLOCK * (greatest < 0n ? 0n : 1n)
 }

@@ -50,6 +50,7 @@ export function featureChanges(
   for (const update of updates) {
     const fault = updateFault(update, image, proposed)
     if (fault !== undefined) return fault
+    // A valid update of `kraft.version` names the current level, so there is nothing to write.
     if (update.feature === KRAFT_VERSION_FEATURE) continue
     changes.push({ kind: 'set-feature', name: update.feature, level: update.level })
   }

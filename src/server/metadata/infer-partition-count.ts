@@ -35,6 +35,8 @@ export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'
   const fits = (count: number): boolean =>
     count >= known &&
     places.every(({ key, partition }) => coordinatorPartition(key, count) === partition)
+  // Several counts may fit the samples, so try the likely ones first: the number of partitions here
+  // if none of them is missing, and Kafka's default.
   const likely = own.length === known ? [known, DEFAULT_COUNT] : [DEFAULT_COUNT]
   const found = likely.find(fits)
   if (found !== undefined) return found

@@ -206,6 +206,8 @@ export class KraftMetadataStore implements FallibleStore {
       const store = new KraftMetadataStore({ fs, log, epoch, now, node, image })
       store.#beginEpoch()
       if (found?.hasOpenTransaction === true) store.#abortTransaction()
+      // A log that is not bootstrapped gets its bootstrap records and the derived topics in one
+      // atomic write.
       if (bootstrap !== undefined) {
         const { topics = [], nextProducerId = 0n } = options.deriveTopics?.() ?? {}
         const records: MetadataRecord[] = bootstrap.hasElr
@@ -224,6 +226,8 @@ export class KraftMetadataStore implements FallibleStore {
       const previousRegistration =
         options.keepsListeners === true ? state.brokers.get(nodeId) : undefined
       yield* store.#registerAndLead(state, previousRegistration?.endPoints ?? [])
+      // A new or newly bootstrapped log is read from the start. Otherwise only the records of this
+      // opening are replayed onto the state that was read before.
       if (found === undefined || bootstrap !== undefined) store.#readBack()
       else {
         if (options.isTrial !== true) yield* replayAppended(fs, found)
@@ -302,10 +306,12 @@ export class KraftMetadataStore implements FallibleStore {
       )
       yield
     }
+    // Freeze `lastOffset` at what the image reflects, until the write has ended.
     this.#lastOffset = this.lastOffset
     this.#unfinishedChanges++
     try {
       yield* this.#writeInSteps(values, OWN_TRANSACTION, syncMode)
+      // This is not in `finally`, because a failed write may have left records in the log.
       this.#unfinishedChanges--
     } finally {
       this.#lastOffset = undefined
@@ -337,6 +343,7 @@ export class KraftMetadataStore implements FallibleStore {
     return DisplacedSegments.of(this.#fs, this.#log, this.#failedBatchBytes)
   }
 
+  /** Truncates the segment before the batch whose sync failed, if there is such a batch. */
   cutFailedBatch(): void {
     const failedBatch = this.#failedBatch
     // A segment that is missing or too short is still being copied back into the directory, so it
@@ -426,6 +433,9 @@ export class KraftMetadataStore implements FallibleStore {
     this.#append([this.#registrationChange({ fenced: 1 })])
   }
 
+  /**
+   * Encodes a change of this node's registration. In its flags, 1 sets the flag and −1 clears it.
+   */
   #registrationChange(change: Partial<BrokerRegistrationChangeRecord>): Buffer {
     const { nodeId: brokerId, brokerEpoch, level } = this.#node
     return encodeMetadataRecord(registrationChange({ brokerId, brokerEpoch }, change), level)
@@ -469,6 +479,12 @@ export class KraftMetadataStore implements FallibleStore {
     yield* this.#writeInSteps(values, undefined, 'at once')
   }
 
+  /**
+   * Appends records in as many batches as they need, and syncs each batch before the next.
+   *
+   * @param transaction the name of the metadata transaction, if the records need one; undefined to
+   * write them without
+   */
   *#writeInSteps(
     values: readonly Buffer[],
     transaction: string | undefined,

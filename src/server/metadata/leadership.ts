@@ -1,6 +1,7 @@
 /**
  * Builds the PartitionChangeRecords with which the only node of a cluster resigns as the leader of
- * its partitions, and is elected again.
+ * its partitions, and is elected again. In such a record, a null field leaves the partition's value
+ * unchanged.
  *
  * Kafka: controller/ReplicationControlManager.java, PartitionChangeBuilder.java
  */
@@ -59,6 +60,8 @@ export function* lateResignations(
 export function* elections(state: MetadataState, node: OwnNode): Generator<Buffer, void, void> {
   for (const { topicId, partitions } of state.topics.values()) {
     for (const [id, found] of partitions) {
+      // A partition that the node still leads gets a late resignation first, so the election must
+      // start from the state after that.
       const partition =
         found.leader === node.nodeId
           ? mergePartition(found, resignation(topicId, id, node.nodeId, state.features))

@@ -103,6 +103,8 @@ function checkGroupSettings(
     for (const [name, value] of change.values)
       count += Number(value !== undefined) - Number(before?.has(name) === true)
   }
+  // So far `count` is the net number of added configs. The existing ones are counted only if it is
+  // positive.
   if (count <= 0) return
   for (const { size } of groupConfigs.values()) count += size
   if (count <= MAX_GROUP_SETTINGS) return
@@ -140,6 +142,7 @@ function checkBrokerValues(
     count++
     chars += name.length + value.length
   }
+  // A change that adds no config and lengthens no value is allowed even above the limits.
   if (!isLarger || (count <= MAX_BROKER_SETTINGS && chars <= MAX_BROKER_CHARS)) return
   throw new PolicyViolationError(
     `the broker keeps at most ${MAX_BROKER_SETTINGS} altered configs, with at most ${MAX_BROKER_CHARS} characters in total; delete some first`,

@@ -28,9 +28,9 @@ export function nextEpoch(found: MetadataLog | undefined): number {
 }
 
 /**
- * Opens the metadata log of a log directory for writing. `options.permit` says which cuts recovery
- * may make (storage/opening/permit.ts). Without it, the opening is first tried in memory, and may
- * remove only a torn end.
+ * Opens the metadata log of a log directory for writing. `options.permit` says which cuts (removals
+ * of the end of the log) recovery may make (storage/opening/permit.ts). Without it, the opening is
+ * first tried in memory, and may remove only a torn end.
  * @param found the result of `readMetadataLog`
  */
 export function* openMetadataLog(
@@ -65,6 +65,7 @@ export function* openMetadataLog(
     fs.syncDirectory(dir)
     fs.syncDirectory(logDir)
     const end = found?.endOffset ?? 0n
+    // A log that ends before its snapshot starts again at the snapshot's offset.
     if (found?.snapshotOffset !== undefined && log.logEndOffset < found.snapshotOffset) {
       log.truncateFullyAndStartAt(found.snapshotOffset)
     }
