@@ -35,12 +35,17 @@ export function readDamagedMetadata(fs: FileSystem, logDir: string): MetadataSta
   }
   const { state } = replay
   for (const [id, { partitions }] of state.topics) {
+    // A topic has all its partitions if their numbers run from 0 without a gap.
     const isWhole = Array.from(partitions.keys()).every((partition) => partition < partitions.size)
     if (!isWhole || partitions.size === 0) state.topics.delete(id)
   }
   return state
 }
 
+/**
+ * Replays the newest snapshot that has no damage and ends in a footer. `from` is the offset at
+ * which the log continues it.
+ */
 function newestWholeSnapshot(
   fs: FileSystem,
   dir: string,

@@ -35,6 +35,7 @@ export function readMergedCopies(
     for (const dir of dirs) {
       const bases = segmentBases(fs, dir)
       for (const [i, base] of bases.entries()) {
+        // Only the segment that should hold the next offset is read.
         if (base > next || next >= (bases[i + 1] ?? endOffset)) continue
         const path = join(dir, logFileName(base))
         const options = { gapsBelow: endOffset, budget: searchBudget(fs.stat(path)?.size ?? 0) }

@@ -127,6 +127,7 @@ export function* readMetadataLogInSteps(
     fs.exists(quorumPath) && !isLeftOut ? readQuorumState(fs, quorumPath) : undefined
   const [first] = segments
   if (first === undefined && snapshot === undefined) {
+    // An empty directory is a new log, unless `quorum-state` shows that there has been an election.
     if (quorumState === undefined || quorumState.leaderEpoch === 0) return undefined
     throw new CorruptBatchError(
       `the metadata log has no segment and no snapshot, though it had reached epoch ${quorumState.leaderEpoch}`,
@@ -342,6 +343,7 @@ function* readSegments(
       if (osErrorCode(error) === 'ENOENT' && (segments[i + 1] ?? from + 1n) <= from) continue
       throw error
     }
+    // Only the last segment may have a torn end. In an earlier one, every fault is damage.
     if (end.fault !== undefined && (end.isDamaged || i < segments.length - 1)) {
       throw new CorruptBatchError(`the metadata log is damaged: ${end.fault.message}`, {
         file: path,

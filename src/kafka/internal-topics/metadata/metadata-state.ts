@@ -145,6 +145,8 @@ export class MetadataState {
         this.removedConfigs.set(topicId, this.topicConfigs.get(name) ?? NO_CONFIGS)
         this.topicConfigs.delete(name)
         this.onceCompactedTopics.delete(name)
+        // The removal is remembered. A Map keeps the order of insertion, so its first key is the
+        // oldest removal.
         const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
         if (this.removedTopics.size > REMEMBERED_REMOVALS) {
           this.removedTopics.delete(oldest)
@@ -229,6 +231,7 @@ export class MetadataState {
       case 'RemoveDelegationTokenRecord':
         this.delegationTokens.delete(record.value.tokenId)
         return
+      // These records change nothing here. `MetadataReplay` handles the transactions.
       case 'BeginTransactionRecord':
       case 'EndTransactionRecord':
       case 'AbortTransactionRecord':
@@ -238,6 +241,7 @@ export class MetadataState {
     }
   }
 
+  /** Returns a broker's registration, and throws unless it exists and has this epoch. */
   #broker(id: number, epoch: bigint): RegisterBrokerRecord {
     const broker = this.brokers.get(id)
     if (broker?.brokerEpoch === epoch) return broker
@@ -250,6 +254,7 @@ export class MetadataState {
     const broker = this.#broker(brokerId, brokerEpoch)
     this.brokers.set(brokerId, {
       ...broker,
+      // In the record, 0 means unchanged, 1 fences the broker and −1 unfences it.
       fenced: fenced === 0 ? broker.fenced : fenced > 0,
       inControlledShutdown: broker.inControlledShutdown || inControlledShutdown > 0,
       logDirs: logDirs.length > 0 ? logDirs : broker.logDirs,

@@ -52,6 +52,10 @@ export class MetadataReplay {
   mayLackPartitions = false
   /** The base offset of the last batch that creates a partition, or −1. */
   lastCreationOffset = -1n
+  /**
+   * The reason for {@link refusal}, which is kept here until `addInSteps` adds the record's place
+   * to it.
+   */
   #refusalReason: string | undefined
   readonly #hint: string | undefined
   readonly #skipsUnusable: boolean
@@ -155,6 +159,9 @@ export class MetadataReplay {
       } catch (error) {
         throwIfMachineFailure(error)
         if (this.#skipsUnusable) continue
+        // The failure is damage unless a newer Kafka explains it. A record that contradicts the
+        // state is explained by something that the state may lack, and one that cannot be decoded
+        // by a newer level of metadata.version.
         if (!(isDecoded ? this.#mayBeIncomplete : isNewerLevel(this.level)))
           throw unusableRecord(batch, record.offset, error, this.#hint)
         const firstUnknown = (): NewerMetadataError =>
@@ -182,11 +189,14 @@ export class MetadataReplay {
         this.#apply(record)
       } catch (error) {
         throwIfMachineFailure(error)
+        // After a record was skipped as unknown, a later one may contradict the state only for lack
+        // of it.
         if (!this.#skipsUnusable && this.firstUnknown === undefined) throw error
       }
     }
   }
 
+  /** Applies a record to the state, and notes if Kafka's controller would refuse it. */
   #apply(record: MetadataRecord): void {
     const refused = refusalOf(this.state, record)
     if (refused !== undefined && !this.#mayBeIncomplete) this.#refusalReason ??= refused
@@ -206,6 +216,9 @@ export class MetadataReplay {
       this.#refusalReason ??= 'a transaction ends that has not begun'
   }
 
+  /**
+   * Begins or aborts a transaction, adds a record to the open one, or applies it if none is open.
+   */
   #replay(record: MetadataRecord): void {
     switch (record.type) {
       case 'BeginTransactionRecord':

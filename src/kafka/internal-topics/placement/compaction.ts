@@ -65,6 +65,8 @@ export function compactionOf(topic: string, facts: CleanupFacts): Compaction | u
   // never allows their removal.
   if (origin !== 'broker' || !/compact/i.test(policy)) return common
   if (common === undefined) return { policy, reason: "that is its broker's default", isGuess: true }
+  // Other evidence shows compaction too. The broker's policy replaces the common one only if it
+  // deletes nothing by retention.
   return /delete/i.test(policy) ? common : { ...common, policy }
 }
 
@@ -80,6 +82,7 @@ function commonCompaction(topic: string, facts: CleanupFacts): Compaction | unde
   // No known config sets the policy, but a broker's server.properties may, and that is not in a log
   // directory.
   if (wasCleaned) return { policy: 'compact', reason: 'the log cleaner has worked on it' }
+  // The name counts as evidence only if the topic's configs are unknown.
   const known = configs === undefined ? KNOWN_TOPICS.find(([name]) => name.test(topic)) : undefined
   return known && { policy: 'compact', ...known[1] }
 }

@@ -72,6 +72,8 @@ export function findRemovingChange(
   before: ConfigProperties,
 ): InvalidArgumentError | undefined {
   const after = { ...before, ...changes }
+  // The limit that applies is Infinity if the policy lacks `delete` or the value is negative. An
+  // unknown limit is taken as none before the change and as 0 after it, which is the worst case.
   const limitOf = (values: ConfigProperties, name: string, unknown: number): number => {
     const limit = Number(values[name] ?? unknown)
     return hasPolicy(values, 'delete') && limit >= 0 ? limit : Infinity
@@ -79,6 +81,8 @@ export function findRemovingChange(
   const removes = (name: string): boolean => {
     if (RETENTION_CONFIGS.includes(name)) return limitOf(after, name, 0) < limitOf(before, name, -1)
     if (name !== CLEANUP_POLICY) return false
+    // A new policy removes records if it turns compaction on, or if it turns deletion on while a
+    // retention limit applies.
     if (hasPolicy(after, 'compact') && !hasPolicy(before, 'compact')) return true
     return (
       !hasPolicy(before, 'delete') &&

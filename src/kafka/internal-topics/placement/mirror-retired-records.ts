@@ -164,6 +164,8 @@ function straysIn(fs: FileSystem, logDir: NamedLogDir, isWanted: TopicFilter): R
   )
   return [...Map.groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
     const byId = Map.groupBy(own, (each) => topicIdIn(fs, join(logDir.dir, each.name)))
+    // A partition may have several stray directories with one topic id. The nth set takes the nth
+    // directory of each partition.
     const sets = [...byId.values()].flatMap((same) => {
       const byPartition = Map.groupBy(same, ({ partition }) => partition)
       return [

@@ -153,6 +153,7 @@ export function keepsDeletedRecords(fs: FileSystem, logDir: string, topic?: stri
   const state = readMirrorState(fs, logDir)
   if (state === undefined) return false
   const origin = readMirrorFile(fs, join(logDir, MIRROR_NAME))
+  // If the file with the mirror's options is missing or damaged, `--keep` cannot be ruled out.
   if (origin === undefined || (origin['keepMs'] ?? 0) !== 0) return true
   return state.topics.some(
     (each) => each.records === 'deleted' && each.topic === (topic ?? each.topic),
@@ -256,6 +257,7 @@ export function mirrorLackNotes(state: MirrorState, options: LackOptions = {}): 
     applies: (topic: MirroredTopicState) => boolean,
     text: (names: string) => string,
   ): string[] => (topics.some(applies) ? [text(namesOf(topics.filter(applies)))] : [])
+  // The general sentence on an unfinished run is needed only if no topic's state gives a reason.
   const isExplained = state.topics.some(({ records }) =>
     ['behind', 'refused', 'held'].includes(records),
   )
@@ -300,6 +302,8 @@ export function missingRecordNotes(
   isLost: IsLost,
 ): string[] {
   const unfinished = topics.filter(isUnfinished)
+  // A gap with the timestamp of a range of lost offsets is that loss, which gets its own sentence
+  // below.
   const withGaps = topics.filter(
     ({ lastGapTimestamp: ms, lostOffsets = [] }) =>
       ms !== null && !lostOffsets.some(({ timestamp }) => timestamp === ms),

@@ -298,6 +298,7 @@ export class NodeLayout {
 
   /** The other log directories of the node that were found near the named ones. */
   get nearbyDirectories(): readonly string[] {
+    // No search is needed if the metadata shows that all log directories of the node were named.
     const isWhole = this.#state() !== undefined && !this.hasOtherDirectories
     return isWhole ? [] : this.#nearbyDirs().map(({ path }) => path)
   }
@@ -369,10 +370,16 @@ export class NodeLayout {
     return registered.length > 1 || ![...this.#namedPartitions().keys()].some(isCheckpointedDir)
   }
 
+  /**
+   * The configs of a metadata log that is outdated because the migration to KRaft was rolled back.
+   */
   get #outdatedConfigs(): ReadableMetadata['outdatedConfigs'] {
     return this.#stateOf === undefined ? this.metadata.outdatedConfigs : undefined
   }
 
+  /**
+   * Returns the configs that were set for a topic, for this broker and as the cluster's default.
+   */
   #layersOf(topic: string): ConfigLayers {
     const byBroker = (this.#state() ?? this.#outdatedConfigs)?.brokerConfigs
     // Most clusters have no configs for single brokers, and then meta.properties need not be read.
@@ -404,11 +411,15 @@ export class NodeLayout {
     return (topicIdOf() ?? known.topicId) !== known.topicId
   }
 
+  /** Decides where a partition is that the named directories lack. */
   protected locationOf(name: string, { replicas, directories }: PartitionState): PartitionLocation {
     const replica = this.nodeId === undefined ? 0 : replicas.indexOf(this.nodeId)
     if (replica === -1) return { kind: 'other-brokers', brokers: replicas }
     const directory = this.#namedDirWithId(directories[replica])?.path
+    // The node has no other log directory in which the partition could be.
     if (!this.hasOtherDirectories) return { kind: 'missing', directory, isReplaced: false }
+    // If a named directory has replaced a registered one, the unmatched id belongs to a disk that
+    // is gone, and not to another directory.
     const replacement = this.#replacement()
     if (replacement !== undefined) {
       const isReplaced = directory === undefined
@@ -418,6 +429,8 @@ export class NodeLayout {
     // overrides the recorded assignment.
     const path = this.#nearbyPartitions().get(name)
     if (path !== undefined) return { kind: 'other-directory', path }
+    // The partition is on no disk nearby. It is missing if it is assigned to a named directory, and
+    // otherwise taken to be in the directory to which it is assigned.
     if (directory !== undefined) return { kind: 'missing', directory, isReplaced: false }
     const assigned = this.#nearbyDirs().find(
       ({ meta }) => meta?.directoryId === directories[replica],
