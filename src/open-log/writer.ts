@@ -315,6 +315,8 @@ export class LogWriter {
       const prepared = this.#prepare(bytes)
       if (prepared !== undefined) await prepared
       this.#writeInOrder(calls)
+      // Queued calls keep their batches in the encoder's buffer, so it is reused only if there are
+      // none.
       if (this.#jobs.length === 0) this.#encoder.reuseMemory()
       if (log.pending !== undefined) await this.#settle()
       if (this.#settings.sync) await this.#sync()
@@ -331,6 +333,7 @@ export class LogWriter {
       Math.max(0, log.segments.length - segmentCount),
     )
     if (behind !== undefined) await behind
+    // Without a timer, the cleanup runs after each roll, and the calls wait for it.
     if (this.#activeSegment !== segment && this.#settings.cleanupIntervalMs === undefined)
       await this.#cleanUp()
     for (const { result, resolve, reject } of calls) {
@@ -361,6 +364,7 @@ export class LogWriter {
       if (expectedOffset === undefined) continue
       if (start < at) this.#write(calls.slice(start, at))
       const { dir, logEndOffset } = this.log
+      // `start` is the first call that is still to be written. A call with a conflict is left out.
       start = expectedOffset === logEndOffset ? at : at + 1
       if (start === at) continue
       call.result = new OffsetConflictError(
@@ -383,6 +387,8 @@ export class LogWriter {
   #write(calls: readonly AppendCall[]): void {
     const { log } = this
     const leaderEpoch = this.#leaderEpoch
+    // The log refuses a single batch as a whole, so only a call with several batches is checked
+    // first.
     const accepted = calls.filter((call) => call.batches.length < 2 || this.#isAcceptable(call))
     const appends: LogAppend[] = []
     for (const { batches, trustsRecords } of accepted)
@@ -396,6 +402,7 @@ export class LogWriter {
     let end = 0
     for (const call of accepted) {
       end += call.batches.length
+      // There is one outcome for each batch, and that of a call's last batch stands for the call.
       const outcome = call.batches.length === 0 ? undefined : outcomes[end - 1]
       if (outcome !== undefined && 'error' in outcome) {
         call.reject(withLibraryHint(outcome.error))

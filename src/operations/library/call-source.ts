@@ -91,7 +91,11 @@ export async function sourceOfCall(call: LibraryCall): Promise<OpenedSource> {
     signal,
     topics,
     skipsInternal: readsRecords,
+    // Free logs are those that are not named like partitions. With `'apart'` they are not added to
+    // the partitions, because `verify` finds them itself.
     takesFreeLogs: name === 'verify' ? 'apart' : readsRecords,
+    // This callback selects the paths that are identified by their names, and never by their
+    // contents.
     byNameOnly: name === 'verify' ? replacedByDirectoryTest(paths) : () => name === 'recover',
     // An unset environment variable often arrives as an empty string.
     remote: remote || undefined,

@@ -91,6 +91,8 @@ export class CheckpointContents implements OffsetLookup {
     if (before === offset) return this
     const oldLine = before === undefined ? '' : offsetLine(dirName, before)
     const newLine = offset === undefined ? '' : offsetLine(dirName, offset)
+    // A new line goes to the end of the file. The head is always replaced, because it has the
+    // number of lines.
     const at = oldLine === '' ? bytes.length : bytes.indexOf(`\n${oldLine}`) + 1
     const lineCount = this.#lineCount + Number(oldLine === '') - Number(newLine === '')
     const pieces = [

@@ -54,6 +54,10 @@ export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffs
   }
 }
 
+/**
+ * Limits the stored offsets to the end of the last identified batch that is still in its place. A
+ * log start that is not confirmed is dropped, and the other offsets are lowered.
+ */
 function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffsets {
   const { logStartOffset: start = 0n, cleanerOffset, compactedBelow, batches } = stored
   const inPlace = batches.filter((batch) => endPositionOf(fs, dir, batch) !== undefined)

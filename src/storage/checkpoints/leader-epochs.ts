@@ -135,6 +135,7 @@ export class LeaderEpochs {
    */
   assign(epoch: number, startOffset: bigint): void {
     const next = this.#writtenAhead.at(-1)
+    // `writeAhead` has put this entry in the file already, so it needs no write.
     if (next?.epoch === epoch && next.startOffset === startOffset) {
       this.#entries.push(next)
       this.#writtenAhead.pop()

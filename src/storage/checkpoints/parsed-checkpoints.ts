@@ -41,6 +41,8 @@ export function setCheckpointedOffsets(
   changes: ReadonlyMap<string, bigint | undefined>,
 ): void {
   const before = fs.exists(path) ? reread(fs, path) : undefined
+  // A single change replaces its line in the cached bytes. If `with` cannot do that, or there are
+  // several changes, the whole file is encoded.
   const [only] = changes.size === 1 ? changes : []
   const after = only && before?.with(...only)
   if (after === undefined) {

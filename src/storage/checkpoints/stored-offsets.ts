@@ -296,6 +296,10 @@ export class OwnCheckpointOffsets implements StoredOffsets {
     if (!isCurrent) this.write()
   }
 
+  /**
+   * Returns the present offsets with `changes` applied, and stores nothing. An unchanged log start
+   * is limited to that of the log, and `compactedBelow` never falls here.
+   */
   #with(changes: OffsetChanges): OffsetChanges {
     const before = this.#offsets
     return {

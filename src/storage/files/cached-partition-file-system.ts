@@ -34,6 +34,10 @@ export class CachedPartitionFileSystem extends ForwardingFileSystem {
     return (this.#entries ??= entriesOf(this.below, this.#dir))
   }
 
+  /**
+   * Returns an object that stays the same as long as the contents at `path` do, as a key for
+   * caches. The cached directory counts as unchanging, so this file system is its version.
+   */
   versionOf(path: string): object | undefined {
     return path === this.#dir ? this : this.below.versionOf?.(path)
   }

@@ -430,11 +430,19 @@ class PooledFile implements OpenFile {
     return true
   }
 
+  /**
+   * Returns the descriptor, after reopening the file if it was evicted, and protects it from the
+   * next eviction.
+   */
   #use(): OpenFile {
     this.#wasUsed = true
     return this.#file ?? this.#reopen()
   }
 
+  /**
+   * Works as `#use` before a write or a truncation. It also discards an unconfirmed write, and
+   * counts the change.
+   */
   #change(): OpenFile {
     this.discardWriteAhead()
     this.#changes++
@@ -502,7 +510,10 @@ class PooledFile implements OpenFile {
     return job.done
   }
 
-  /** If the truncation fails, the next change of the file tries it again. */
+  /**
+   * Stops a write of {@link writeAhead} that `write` has not confirmed, and truncates the bytes
+   * that it may have written. If the truncation fails, the next change of the file tries it again.
+   */
   discardWriteAhead(): void {
     if (this.#writtenAhead === undefined) return
     if (this.#writtenAhead.job.stop() !== 'not begun') {
@@ -526,6 +537,7 @@ class PooledFile implements OpenFile {
     if (this.#file?.syncAhead !== undefined) this.#pool.syncIfDue(this, this.#unsyncedBytes)
   }
 
+  /** Syncs the file in another thread, and sets `syncing` until that has ended. */
   syncAhead(): Promise<void> {
     const synced = this.#syncPinned()
     const ended = (): void => {

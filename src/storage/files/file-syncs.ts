@@ -95,6 +95,8 @@ export class FileSyncs {
 
   /** Works as {@link sync} in another thread. The file may be closed meanwhile. */
   async syncAhead(): Promise<void> {
+    // A running sync covers this call only if the file has not changed since it began. Otherwise
+    // another sync must follow it.
     if (this.#running === undefined) await this.#begin()
     else if (this.#changedFrom === Infinity) await this.#running
     else await (this.#next ??= this.#follow(this.#running))
@@ -118,6 +120,8 @@ export class FileSyncs {
     // The spare descriptor must be opened before the sync, because a new descriptor is not told of
     // a failure that was already reported.
     const spare = (this.#spare = openSpare(this.#file.fd))
+    // Without a spare descriptor, a synchronous sync could overlap this one and miss its failure,
+    // so the file is synced on this thread.
     if (spare === undefined && reportsToEachDescriptor()) return void this.#syncAtOnce()
     const release = this.#file.pin()
     this.#running = this.#syncInThread().then(() => {
@@ -153,6 +157,7 @@ export class FileSyncs {
   }
 
   #writeAgain(from: number): void {
+    // The inode stays in the set if the rewrite throws.
     INODES_TO_REWRITE.add(this.#file.inode)
     this.#file.writeAgain(from)
     INODES_TO_REWRITE.delete(this.#file.inode)

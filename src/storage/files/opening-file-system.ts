@@ -125,6 +125,8 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     this.#writable.add(path)
     const name = this.#nameOf(path)
     const listed = this.#listed
+    // Opening an existing file leaves the listing as it is. Any other file may be created, so the
+    // cache is cleared, and the listing is put back with the new name only if that succeeds.
     if (name !== undefined && listed?.has(name) === true) {
       this.#examined.delete(path)
       return this.#open(path, mode)

@@ -61,7 +61,10 @@ interface OverlayNode {
   readonly pages: Map<number, Buffer>
   isModified: boolean
   isSynced?: true
-  /** See {@link OverlayFileSystem.versionOf}. */
+  /**
+   * The object that {@link OverlayFileSystem.versionOf} returns for the node's present bytes. It is
+   * created on demand, and dropped at each write or truncation.
+   */
   version?: object | undefined
 }
 
@@ -146,7 +149,12 @@ export class OverlayFileSystem implements FileSystem {
     return [...this.#names].flatMap(([path, node]) => (node?.isSynced === true ? path : []))
   }
 
-  /** @internal */
+  /**
+   * Returns an object that stays the same as long as the bytes of a file do, which callers use as
+   * the key of a cache. An unchanged file has the version that the wrapped file system gives it, if
+   * any. Returns undefined if the overlay has no node for the path, as for a missing file.
+   * @internal
+   */
   versionOf(path: string): object | undefined {
     const node = this.#node(resolve(path))
     if (node === undefined) return undefined
@@ -154,6 +162,10 @@ export class OverlayFileSystem implements FileSystem {
     return (isBelow ? this.below.versionOf?.(node.source) : undefined) ?? (node.version ??= {})
   }
 
+  /**
+   * Compares one path of the overlay with the disk. Returns undefined if they agree, and for a
+   * directory.
+   */
   #changeOf(path: string): FileChange | undefined {
     const before = this.below.stat(path)
     const node = this.#names.get(path)
@@ -163,6 +175,8 @@ export class OverlayFileSystem implements FileSystem {
     const sizeAfter = node?.size
     const inPlace = this.#originals.get(path)?.isModified === true
     const isPlaced = node?.contents !== undefined
+    // No byte counts as kept if the file is new, was removed, was added with `place`, or cannot be
+    // compared.
     if (sizeBefore === undefined || node === undefined || isPlaced || !this.#canRead(path, node)) {
       return { path, sizeBefore, sizeAfter, keptBytes: 0, inPlace }
     }
@@ -199,6 +213,7 @@ export class OverlayFileSystem implements FileSystem {
       const b = Buffer.allocUnsafe(a.length)
       for (let at = 0; at < length; at += COMPARE_BYTES) {
         const n = Math.min(COMPARE_BYTES, length - at)
+        // A range that still comes from this very file is equal, and need not be read.
         if (node.source === path && at + n <= node.sourceBytes && !hasPage(node, at, n)) continue
         file.read(a, 0, n, at)
         overlay.read(b, 0, n, at)
@@ -281,6 +296,8 @@ export class OverlayFileSystem implements FileSystem {
 
   list(dir: string): string[] {
     const absolute = resolve(dir)
+    // Only a directory that was created or renamed in the overlay has a node. It shows nothing of
+    // the wrapped file system.
     const isNew = this.#names.get(absolute)?.isDirectory === true
     if (!isNew && this.#names.has(absolute)) throw systemError('list', dir, 'ENOENT')
     const listed = this.#listings.get(absolute)

@@ -144,6 +144,8 @@ export class SourceReaders {
   constructor(origins: readonly SourcePartition[], place: string) {
     this.#place = place
     for (const [dir, files] of Map.groupBy(new Set(origins.flatMap(originalsOf)), dirname)) {
+      // This map caches, for each group, the mode bits that `dir` and the directories above it let
+      // through.
       const passed = new Map<number, number>()
       for (const file of files) {
         ifAllowed(() => {

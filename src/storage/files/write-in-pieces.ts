@@ -27,6 +27,8 @@ export function writeInPieces(
   const stop = (): WriteOutcome => {
     isStopped = true
     const outcome = job.stop()
+    // `written` holds for the whole job only after the last piece, and `not begun` only for the
+    // first.
     const appliesToAllPieces = outcome === 'written' ? isLast() : start === 0
     return appliesToAllPieces ? outcome : 'failed'
   }

@@ -76,6 +76,8 @@ class Job implements WriteJob {
     const { slot } = this
     this.#outcome = 'not begun'
     if (slot !== undefined) {
+      // A write that still waits is cancelled. If the thread has begun it, this call blocks until
+      // it has ended.
       Atomics.compareExchange(slot, ring.STATE, ring.WAITING, ring.CANCELLED)
       while (Atomics.wait(slot, ring.STATE, ring.BEGUN) !== 'not-equal');
       const state = Atomics.load(slot, ring.STATE)
@@ -112,11 +114,16 @@ export class WriterThread implements BackgroundWriter {
   #nextSlot = 0
   /** The position in the ring buffer at which the bytes of the last begun job end. */
   #end = 0
+  /**
+   * The timer that ends an idle thread. While it is set, no other attempt to start the thread is
+   * made.
+   */
   #idle: NodeJS.Timeout | undefined
   #secondEndMs = 0
   #bytesThisSecond = 0
   #bytesThisTurn = 0
   #busyUntilMs = 0
+  /** The time until which every write of at least `LEAST_BYTES` is handed to the thread. */
   #takesAllUntilMs = 0
   /** The time until which writes are expected to wait for the disk. */
   #waitsUntilMs = 0
@@ -159,6 +166,10 @@ export class WriterThread implements BackgroundWriter {
     return oldest !== undefined && now - oldest.begunMs > SLOW_MS && oldest.isInThread
   }
 
+  /**
+   * Counts a write, and returns whether `BUSY_BYTES` were written in one second within the last
+   * `IDLE_MS`.
+   */
   #isBusy(now: number, length: number): boolean {
     if (now >= this.#secondEndMs) [this.#secondEndMs, this.#bytesThisSecond] = [now + 1000, 0]
     this.#bytesThisSecond += length
@@ -166,6 +177,9 @@ export class WriterThread implements BackgroundWriter {
     return now < this.#busyUntilMs
   }
 
+  /**
+   * Counts a write, and returns whether this turn of the event loop has reached `CROWDED_BYTES`.
+   */
   #isCrowded(length: number): boolean {
     if (this.#bytesThisTurn === 0) setImmediate(() => (this.#bytesThisTurn = 0))
     this.#bytesThisTurn += length
@@ -302,6 +316,8 @@ export class WriterThread implements BackgroundWriter {
     const first = this.#begun[0]?.slot?.[ring.START]
     if (first === undefined) return 0
     if (this.#begun.length === this.#slotCount) return undefined
+    // The bytes in use lie from `first` to `#end`, and have wrapped around unless `#end` is
+    // greater. A write is never split at the end of the buffer, but goes to its start.
     const limit = this.#end > first ? RING_BYTES : first
     if (this.#end + length <= limit) return this.#end
     return this.#end > first && length <= first ? 0 : undefined

@@ -55,6 +55,7 @@ export class BufferedBatches {
   #writes: BufferedWrite[] = []
   #byteCount = 0
   #sinceMs = 0
+  /** The files that have buffered batches. */
   readonly #waiting = new Set<OpenFile>()
   readonly #failures = new Map<OpenFile, unknown>()
 
@@ -129,6 +130,7 @@ function batchEntriesOf(writes: readonly BufferedWrite[]): Buffer {
   const halves: number[] = []
   for (const { bytes } of writes)
     for (let at = 0; at < bytes.length;) {
+      // A batch begins with its base offset of 8 bytes, whose lower half is at byte 4.
       halves.push(bytes.readUInt32BE(at + 4), bytes.readUInt32BE(at + CRC_POSITION))
       at += LOG_OVERHEAD_BYTES + bytes.readUInt32BE(at + SIZE_POSITION)
     }

@@ -42,6 +42,7 @@ export class JournaledAppend extends ForwardingFileSystem {
   readonly #onlyPartition: string | undefined
   readonly #appendDir: string
   readonly #journalPath: string
+  /** The modification time that `#base` had before the append, which a rollback restores. */
   readonly #mtimeMs: number | undefined
   /**
    * The missing directories above the journal, the deepest first. They are removed again if they
@@ -56,6 +57,7 @@ export class JournaledAppend extends ForwardingFileSystem {
   /** The lines of the journal that are not written yet. */
   #unwritten = ''
   readonly #batches: BufferedBatches
+  /** The lock of the `append.N` directory. It is undefined until the journal is created. */
   #lock: PartitionLock | undefined
   readonly #files = new Map<string, { readonly file: OpenFile; size: number }>()
 

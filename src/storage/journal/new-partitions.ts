@@ -137,6 +137,10 @@ export class NewPartitions {
   #isLocked = false
   /** The functions that {@link close} calls to release the locks. */
   readonly #releases: (() => void)[] = []
+  /**
+   * Whether {@link place} has begun and the copy is not committed yet, so that {@link close} must
+   * roll it back.
+   */
   #isFinishing = false
 
   /**
@@ -253,6 +257,8 @@ export class NewPartitions {
       lowerCheckpoints(fs, dirname(first), new Map(gone))
     }
     for (const path of this.#placed) {
+      // A directory that holds its own `kafkats-unfinished` existed before the copy, so it is only
+      // emptied.
       const stays = fs.exists(join(path, UNFINISHED_NAME))
       if (!stays) removeTree(fs, path)
       else
@@ -410,6 +416,8 @@ export class NewPartitions {
     const changed = new Set<string>()
     for (const [path, staged] of this.#staged) {
       this.#limits.get(staged)?.(staged)
+      // A partition that was staged inside its own existing directory is moved file by file. Any
+      // other is renamed as a whole.
       const exists = dirname(dirname(staged)) === path
       if (this.#isAdoption) removeTree(fs, path)
       if (!exists) fs.rename(staged, path)

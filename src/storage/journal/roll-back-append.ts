@@ -194,6 +194,8 @@ function hasOnlyJournaledBatches(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTes
       for (let event = walk.next(); event !== undefined; event = walk.next()) {
         if (event.kind !== 'batch') continue
         const { batch, position } = event
+        // A batch must either lie wholly before the old end, or begin after it and be in the
+        // journal.
         const isOld = position + batch.sizeInBytes <= oldBytes && batch.lastOffset < end.endOffset
         if (!isOld && !(position >= oldBytes && isOwn(batch.baseOffset, batch.crc))) return false
       }
@@ -219,6 +221,7 @@ export function lowerCheckpoints(
   ]
   for (const path of names.map((name) => join(logDir, name))) {
     const offsets = fs.exists(path) ? ifIntact(() => rereadOffsetCheckpoint(fs, path)) : undefined
+    // A removed partition counts as ending at -1, so that its line is always removed.
     const changes = [...ends].filter(([name, end = -1n]) => (offsets?.get(name) ?? -1n) > end)
     if (changes.length > 0) setCheckpointedOffsets(fs, path, new Map(changes))
   }
@@ -236,6 +239,8 @@ function truncateToOldEnd(fs: FileSystem, { dir, segment, bytes, endOffset }: Ol
     const parsed = parseFileName(name)
     return parsed === undefined ? [] : [{ ...parsed, path: join(dir, name) }]
   })
+  // The append has created the files of later segments, and the producer snapshots beyond the old
+  // end.
   const isLater = ({ kind, baseOffset = -1n }: PartitionFileName): boolean =>
     kind !== 'kraft-snapshot' && baseOffset > (kind === 'snapshot' ? endOffset : segment)
   // The indexes stay only if the segment has its old size and no lock is left. The log was then

@@ -57,7 +57,9 @@ export function rollBackSameCommand(
 
 /**
  * Rolls back all unfinished work that keeps readers from a directory, and removes what killed
- * commands have staged in it. Throws as {@link rollBackEarlierRun} does.
+ * commands have staged in it.
+ * @throws PartitionLockedError if one of those commands is still running
+ * @throws InvalidArgumentError if others have written to its partitions since
  * @returns the journals of the work that was rolled back
  */
 export function rollBackAll(
@@ -83,8 +85,8 @@ export function rollBackAll(
 }
 
 /**
- * Rolls back a copy or an adoption, which removes its partitions. Throws as
- * {@link rollBackEarlierRun} does.
+ * Rolls back a copy or an adoption, which is the work of the `adopt` command, and so removes its
+ * partitions. Throws as {@link rollBackAll} does.
  */
 export function rollBackCopy(
   fs: FileSystem,

@@ -161,7 +161,10 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   const { hasOsLock = false, file } = owner
   const isLocked = hasOsLock || file?.isLocked === true ? isPosixLocked(path) : undefined
   if (isLocked === true) return true
+  // On a local disk, a free OS lock proves that the writer is dead. `isLocked` is undefined if the
+  // writer took no OS lock, or it cannot be tested.
   if (isLocked === false && hasOsLock && isOnLocalDisk(path)) return false
+  // The pid means nothing in this container, so only the OS lock can tell.
   if (isInOtherContainer(owner)) return isLocked ?? 'unknown'
   const isRunning = isProcessRunning(owner)
   if (isRunning !== true || file === undefined) return isRunning
@@ -169,6 +172,8 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   // Another mount of the same directory may have inodes and locks of its own, so the running owner
   // counts as alive.
   if (found?.device !== file.device) return true
+  // The process runs, but it has the lock only if this is the very file that it has opened, and has
+  // not closed.
   return isLocked ?? (found.inode === file.inode && !isClosedHere(owner, file))
 }
 
