@@ -79,6 +79,7 @@ export class LatestOffsets {
     table.put(this.#slot, 0, at)
   }
 
+  /** Writes an offset into the scratch slot `#slot`, with the upper 32 bits first. */
   #setOffset(offset: number | bigint): void {
     const slot = this.#slot
     const isNumber = typeof offset === 'number'
@@ -97,6 +98,11 @@ export class LatestOffsets {
     return this.#tabulate(this.#digest, 0, DIGEST_BYTES, MAX_TABULATED_BYTES)
   }
 
+  /**
+   * Does the work of `#hash` by tabulation. Three words of the result go into `#slot`, and the
+   * fourth chooses the table. `firstPosition` is the position in the random table of the first
+   * byte: 0 for a key, and {@link MAX_TABULATED_BYTES} for a digest.
+   */
   #tabulate(
     bytes: Buffer,
     start: number,
@@ -116,6 +122,7 @@ export class LatestOffsets {
       d ^= random[word + 3] ?? 0
     }
     const slot = this.#slot
+    // A first word of 0 would mark the slot as empty.
     slot[0] = a | 1
     slot[1] = b
     slot[2] = c
@@ -130,6 +137,7 @@ export class LatestOffsets {
       for (let at = 0; at < words.length; at += SLOT_WORDS) {
         if (words[at] === 0) continue
         const isLeftOut = words[at + OFFSET_WORD] === -1
+        // The lowest bit is always set in a slot, so it stays set only for a key that was left out.
         hashes[to++] = (words[at] ?? 0) ^ Number(!isLeftOut)
         hashes[to++] = words[at + 1] ?? 0
         hashes[to++] = words[at + 2] ?? 0

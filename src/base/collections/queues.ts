@@ -51,6 +51,7 @@ export class FairQueue<Owner, Item> {
     if (next === undefined) return undefined
     const [owner, queue] = next
     const item = queue.shift()
+    // A Map iterates in insertion order, so inserting the owner again moves it behind all others.
     this.#queues.delete(owner)
     if (queue.size > 0) this.#queues.set(owner, queue)
     return item

@@ -53,6 +53,7 @@ export function secretHash(text: string, before = 0): number {
     for (let i = 0; i < text.length; i++) hash = mixed(hash, text.charCodeAt(i))
   } else {
     const length = wordBytes.write(text)
+    // The last word must not include bytes that an earlier text has left in the buffer.
     wordBytes.writeInt32LE(0, length)
     for (let i = 0; 4 * i < length; i++) hash = mixed(hash, words[i] ?? 0)
   }

@@ -44,6 +44,8 @@ export class Semaphore {
   }
 
   readonly release = (): void => {
+    // The permit passes directly to the first waiting caller, if any, and then stays counted as
+    // held.
     const next = this.#waiting.shift()
     if (next === undefined) this.#heldCount--
     else next()

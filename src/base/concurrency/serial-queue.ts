@@ -8,6 +8,10 @@ const LANE = SCHEDULER.lane('serial queues')
 
 /** Runs asynchronous work one piece at a time, in the order in which it was enqueued. */
 export class SerialQueue {
+  /**
+   * Resolves when the work that was enqueued last has ended. It never rejects, and is undefined if
+   * the queue is empty.
+   */
   #last: Promise<void> | undefined
 
   /** Resolves when all work that is in the queue now has ended, however it ends. Undefined if the queue is empty. */
@@ -19,6 +23,7 @@ export class SerialQueue {
   enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = (this.#last ?? Promise.resolve()).then(work)
     const leave = async (): Promise<void> => {
+      // If more work has been enqueued since, that work starts only after a turn in the scheduler.
       if (this.#last === last) this.#last = undefined
       else await ownTurn()
     }

@@ -21,8 +21,10 @@ export function dataRangesOf(fd: number, range: FileExtent): FileExtent[] {
   const ranges: FileExtent[] = []
   for (let at = from; at < to;) {
     const start = lseek(fd, at, SEEK_DATA)
+    // ENXIO means that no data follows `at`.
     if (start === -constants.errno.ENXIO || start >= to) break
     const end = lseek(fd, start, SEEK_HOLE)
+    // A failed call returns a negative errno, so the holes are unknown.
     if (start < at || end <= start) return [range]
     ranges.push([start, Math.min(end, to)])
     at = end

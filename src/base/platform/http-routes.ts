@@ -79,6 +79,7 @@ export class HttpRoutes {
     })
     const message = messageOf(response)
     const { statusCode: status = 0, headers } = message
+    // A response over HTTPS came through a tunnel, so it cannot be the proxy's own.
     const isOfServer = url.protocol === 'https:' || /json|xml/.test(headers['content-type'] ?? '')
     if (isOfServer || !NOT_FORWARDED.includes(status)) return response
     message.resume()

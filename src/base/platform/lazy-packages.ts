@@ -28,6 +28,7 @@ export function loadPackage(name: string): unknown {
   return nodeRequire(resolvePackage(name))
 }
 
+/** Throws EMFILE or ENFILE if no file descriptor is free. */
 function requireDescriptor(): void {
   try {
     closeSync(openSync(devNull, 'r'))

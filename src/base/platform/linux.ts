@@ -55,6 +55,10 @@ export const POLLHUP = 0x10
 
 const F_SETPIPE_SZ = 1031
 
+/**
+ * The native module. It is undefined before the first attempt to load it, and null if that has
+ * failed.
+ */
 let calls: LinuxCalls | null | undefined
 
 /**

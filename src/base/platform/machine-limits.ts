@@ -33,8 +33,10 @@ export function hostCores(): number {
  */
 export function usableCores(root: string): number {
   const quotas = cgroupsOf(root, 'cpu').map((read) => {
+    // Version 2 of cgroups has the quota and the period in one file, and version 1 in two.
     const limit = read('cpu.max') || read('cpu.cfs_quota_us') + read('cpu.cfs_period_us')
     const [quota = NaN, period = NaN] = limit.split(/\s/).map(Number)
+    // A cgroup without a quota has `max` in version 2, and -1 in version 1.
     return quota / period > 0 ? Math.round(quota / period) : Infinity
   })
   return Math.max(1, Math.min(availableParallelism(), ...quotas))
@@ -88,6 +90,7 @@ function cgroupsOf(root: string, controller: 'cpu' | 'memory'): Cgroup[] {
   const memberships = readSystemFile(root, '/proc/self/cgroup').matchAll(/^\d+:([^:]*):(.*)$/gm)
   const all = Array.from(memberships, ([, names = '', path = '']) => ({ names, path }))
   const ofVersion1 = all.find(({ names }) => names.split(',').includes(controller))
+  // The line of version 2 is the one that names no controller.
   const { path = '' } = ofVersion1 ?? all.find(({ names }) => names === '') ?? {}
   const mount = ofVersion1 ? `${CGROUP_MOUNT}/${controller}` : CGROUP_MOUNT
   const parts = partsBelowMount(root, path, ofVersion1 && controller)
@@ -107,6 +110,8 @@ function partsBelowMount(root: string, path: string, controller: string | undefi
   const parts = path.split('/').filter((part) => part !== '')
   // The cgroup lies outside of the namespace, and so cannot be read.
   if (parts.length === 0 || parts.includes('..')) return []
+  // The groups are the path of the cgroup that is mounted, the type of the file system, and its
+  // options, which name the controllers in version 1.
   const mounts = readSystemFile(root, '/proc/self/mountinfo').matchAll(
     /^\S+ \S+ \S+ (\S+) \/sys\/fs\/cgroup\S* .*- (cgroup2?) \S+ (\S+)$/gm,
   )

@@ -23,11 +23,15 @@ const CONNECT_TIMEOUT_MS = 8000
  */
 export function findProxy({ protocol, host, hostname }: URL): string | undefined {
   if (isLoopback(hostname.replace(/^\[|\]$/g, ''))) return undefined
+  // The package is asked about the host and about each domain above it. It returns an empty string
+  // for one that has no proxy.
   const labels = isIP(hostname) === 0 ? host.split('.') : [host]
   const domains = labels.map((_, i) => `${protocol}//${labels.slice(i).join('.')}`)
   const found = domains.filter((each) => URL.canParse(each)).map((each) => getProxyForUrl(each))
   const [proxy] = found
   if (proxy === undefined || found.includes('')) return undefined
+  // The package gives a proxy without a scheme that of the URL, and the result then equals no
+  // environment variable.
   const hadScheme = Object.values(process.env).includes(proxy)
   return hadScheme ? proxy : proxy.replace(/^https:/, 'http:')
 }

@@ -60,7 +60,7 @@ let budgetBytes = 0
  * Returns how many threads a job may use, given the workers that run already. 1 means only the
  * caller's thread.
  *
- * @param asked the number that the user wants, which overrides the cores and the memory
+ * @param requestedThreads the number that the user wants, which overrides the cores and the memory
  *
  * @param root the directory that contains `/proc` and `/sys`
  */

@@ -199,8 +199,16 @@ export class TaskList<R> {
    */
   doneBytes = 0
   readonly #owner: ListOwner
+  /**
+   * The results that have arrived and that the pass has yet to take, by the index of their task.
+   */
   readonly #done = new Map<number, TaskResult<R>>()
+  /** The share of each task in {@link doneBytes}, by the task's index. */
   readonly #progress = new Map<number, number>()
+  /**
+   * The promise that the pass waits on, which resolves when a worker sends a message or exits.
+   * Undefined unless the pass waits.
+   */
   #news: PromiseWithResolvers<void> | undefined
 
   constructor(order: TaskListSpec<unknown>, owner: ListOwner) {
@@ -243,6 +251,9 @@ export class TaskList<R> {
   async take(index: number, task?: Task<R>): Promise<R | undefined> {
     this.#advanceTo(index)
     while (this.#lacks(index)) {
+      // There are three ways to go on. This thread does a free task if it can. Otherwise it waits
+      // for a worker. If no worker may answer, it does the needed task itself, or leaves that to
+      // the caller if it has no `task`.
       if (task !== undefined && this.#help(task)) {
         // Signals and the deaths of workers arrive as events.
         if (this.#lacks(index)) await nextTurn()
@@ -310,10 +321,12 @@ export class TaskList<R> {
     this.#news = undefined
   }
 
+  /** The index of the task that the pass is at. */
   get #needed(): number {
     return Atomics.load(this.order.board, NEEDED)
   }
 
+  /** Whether a task has been neither taken nor skipped, and its result has not arrived. */
   #lacks(index: number): boolean {
     return index >= this.#needed && !this.hasResult(index)
   }
@@ -329,11 +342,16 @@ export class TaskList<R> {
     return index !== undefined
   }
 
+  /**
+   * Stores the news of a task: a number is its progress in bytes, and anything else is its result.
+   */
   #keep(index: number, news: number | TaskResult<R>): void {
     if (typeof news === 'number') {
       this.doneBytes += news - (this.#progress.get(index) ?? 0)
       this.#progress.set(index, news)
     } else this.#done.set(index, news)
+    // The pass has moved past this task, but its result was added to WAITING_KIB, and must be
+    // subtracted again.
     if (index < this.#needed) this.#forget(index)
   }
 
@@ -343,6 +361,7 @@ export class TaskList<R> {
     return done?.result
   }
 
+  /** Moves the pass forward to a task, and drops the results of all earlier ones. */
   #advanceTo(index: number): void {
     const needed = this.#needed
     if (index <= needed) return
@@ -377,6 +396,7 @@ export function serveTasks<J>(
     let done = Promise.resolve()
     port.on('message', (order: TaskListSpec<J> | null) => {
       done = done.then(async () => {
+        // `WorkAhead.end` sends null to say that no list follows.
         if (order === null) return port.close()
         const task = await taskOf(order.job)
         if (task !== undefined) await runTasks(order, task, port)
@@ -402,6 +422,8 @@ export async function runTasks<R>(
     }
   }
   while (firstFree(order) < count) {
+    // CHANGES is read before the limits are checked, so that the wait below ends at once if room
+    // was made in between.
     const changes = Atomics.load(board, CHANGES)
     // The worker counts as running before it claims, so that a pass which closes the list sees it.
     Atomics.add(board, RUNNING, 1)
@@ -426,6 +448,8 @@ function claim({ board, count, limits }: TaskListSpec<unknown>): number | undefi
     const [next, needed] = [Atomics.load(board, NEXT), Atomics.load(board, NEEDED)]
     const index = Math.max(next, needed)
     const isFull = Atomics.load(board, WAITING_KIB) > limits.waitingBytes / 1024
+    // The task that the pass needs may be claimed even without room, because the pass frees none
+    // until it has that result.
     if (index >= count || (isFull && index > needed)) return undefined
     if (Atomics.compareExchange(board, NEXT, next, index + 1) === next) return index
   }

@@ -57,7 +57,9 @@ function ipv4Value(text: string): bigint | undefined {
 }
 
 function ipv6Value(text: string): bigint | undefined {
+  // The brackets and the zone are no part of the value.
   const bare = text.replace(/^\[(.*)\]$/, '$1').replace(/^([^%]*)%.+$/, '$1')
+  // The last two groups may be written as an IPv4 address, which is converted to hexadecimal here.
   const lastStart = bare.lastIndexOf(':') + 1
   const ipv4 = ipv4Value(bare.slice(lastStart))
   const hex =
@@ -68,6 +70,8 @@ function ipv6Value(text: string): bigint | undefined {
     .split('::')
     .map((part) => (part === '' ? [] : part.split(':')))
   const zeroCount = IPV6_GROUPS - head.length - (tail?.length ?? 0)
+  // `::` may occur once, and stands for at least one group of zeros. Without it, all groups must be
+  // written.
   if (more.length > 0 || (tail === undefined ? zeroCount !== 0 : zeroCount < 1)) return undefined
   const groups = [...head, ...new Array<string>(zeroCount).fill('0'), ...(tail ?? [])]
   if (!groups.every((group) => /^0*[\da-f]{1,4}$/i.test(group))) return undefined
@@ -75,6 +79,7 @@ function ipv6Value(text: string): bigint | undefined {
     groups.map((group) => parseInt(group, 16)),
     16n,
   )
+  // An IPv4-mapped address, such as `::ffff:10.0.0.1`, is not accepted as an IPv6 address.
   return value >> 32n === MAPPED_PREFIX ? undefined : value
 }
 

@@ -100,6 +100,8 @@ function commandText(
   const needsNewDirectory =
     isRepair(name) && (place.kafkaName !== undefined || place.isJoined === true)
   const words = [name, needsNewDirectory ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
+  // A repair that changes the log in place needs `--broker-is-stopped` if a broker's lock file is
+  // left over.
   const changesLog = isRepair(name) && name !== 'restore' && !flags.includes('--salvage')
   const isStale = changesLog && words.slice(1).some((dir) => place.hasStaleLock?.(dir))
   if (needsReplica === true) {

@@ -75,6 +75,10 @@ export class Utf8Converter {
     }
   }
 
+  /**
+   * Returns the UTF-8 of a chunk without a byte order mark. An incomplete last character is held
+   * back for the next chunk.
+   */
   #wholeCharacters(chunk: Buffer, isLast: boolean): Buffer {
     const bytes =
       this.#partialCharacter.length === 0 ? chunk : Buffer.concat([this.#partialCharacter, chunk])
@@ -99,6 +103,8 @@ function endOfWholeCharacters(bytes: Buffer): number {
   for (let at = bytes.length - 1; at >= Math.max(0, bytes.length - 3); at--) {
     const byte = bytes[at] ?? 0
     if (byte < 0x80) break
+    // This is the first byte of a character, and its high bits say how many bytes the character
+    // has.
     if (byte >= 0xc0)
       return at + (byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2) > bytes.length ? at : bytes.length
   }

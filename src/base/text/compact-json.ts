@@ -15,6 +15,8 @@ import {
  */
 export function compactJson(json: Buffer): Buffer | undefined {
   const { length } = json
+  // This call only resets the scanner's flag, so that the next one tells whether this JSON has
+  // whitespace.
   takePassedBlank()
   const end = afterValue(json, afterBlanks(json, 0, length), length)
   if (end === NOT_JSON || afterBlanks(json, end, length) < length) return undefined

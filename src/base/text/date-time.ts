@@ -33,6 +33,8 @@ export function parseDateTime(text: string): number | undefined {
     DATE_TIME.exec(text) ??
     DATE_TIME.exec(text.replace(WITHOUT_SEPARATORS, '$1-$2-$3T$4:$5:$6').replace(ZONE_NAME, ''))
   if (match === null) return undefined
+  // Groups 1 to 3 are the date, 4 to 6 the time, 7 the fraction of a second, 8 the sign of the
+  // zone's offset, and 9 to 11 its size.
   const field = (index: number): number => Number(match[index] ?? 0)
   const [year, month, day] = [field(1), field(2), field(3)]
   // Date.UTC takes a year below 100 for one of the 1900s, hence the shift by 400 years. It also
@@ -41,6 +43,7 @@ export function parseDateTime(text: string): number | undefined {
   if (month < 1 || month > 12 || day < 1 || date >= Date.UTC(year + 400, month, 1)) return undefined
   const time = clockMs(field(4), field(5), field(6)) + Number(`${match[7] ?? ''}000`.slice(0, 3))
   const offset = clockMs(field(9), field(10), field(11))
+  // The test is negated so that it also rejects NaN. The time 24:00 is valid.
   if (!(time <= DAY_MS && offset < DAY_MS)) return undefined
   return date - CYCLE_DAYS * DAY_MS + time - (match[8] === '-' ? -offset : offset)
 }

@@ -59,6 +59,7 @@ export function jaasOptions(text: string, setting: string): ReadonlyMap<string, 
     need(EQUALS)
     options.set(name, word(VALUE))
   }
+  // Only whitespace and comments may follow the semicolon.
   need(/$/y)
   return options
 }

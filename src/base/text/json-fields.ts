@@ -1,7 +1,9 @@
 /**
  * Finds chosen fields in the bytes of a JSON value without parsing it into objects, for code that
  * tests millions of records. A "checked" string or number is one whose syntax
- * base/text/json-scan.ts has validated.
+ * base/text/json-scan.ts has validated. As in that file, each `after…` function returns the
+ * position after what it has scanned, or `NOT_JSON`. The "loop" is the WebAssembly scanner of
+ * base/text/json-loop.ts.
  */
 import { type ByteWindow, findJsonLoop, type WantedField } from './json-loop.ts'
 import {
@@ -54,6 +56,8 @@ export class WantedString {
       let same = 1
       while (same < quoted.length && bytes[start + same] === quoted[same]) same++
       if (same === quoted.length) return true
+      // A different byte proves a different text, unless it begins an escape, which must be
+      // decoded.
       if (bytes[start + same] !== BACKSLASH) return false
     }
     return stringAt(bytes, start, end) === this.text
@@ -104,6 +108,8 @@ export class JsonField {
    * updates for it.
    */
   fieldAt([name, ...rest]: readonly string[]): JsonField {
+    // The parent of `length` is wanted too, because an array's length is set when the array is
+    // located.
     this.#isWanted ||= name === undefined || name === 'length'
     if (name === undefined) return this
     this.#tree = undefined
@@ -120,6 +126,8 @@ export class JsonField {
   read(bytes: Buffer, start: number, end: number): boolean {
     const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
     if (after !== NOT_JSON) return afterBlanks(bytes, after, end) === end
+    // The scan has failed. An object or an array gets a second one, with quotes around any `NaN`
+    // and `Infinity`.
     if (this.kind !== 'nested') return false
     const written = bytes.subarray(start, end)
     const json = quoteNonFinite(written)
@@ -279,6 +287,7 @@ export class JsonField {
     return at < end ? at + 1 : NOT_JSON
   }
 
+  /** Gives an array's child `length`, if one is declared, the number of items as its value. */
   #setLength(count: number): void {
     const length = this.#children.find((each) => each.#name.text === 'length')
     length?.read(Buffer.from(String(count)), 0, String(count).length)

@@ -120,6 +120,10 @@ export class JsonLoop {
     return this.#view.getInt32(this.#fieldsAddress + field * FIELD_BYTES + position, true)
   }
 
+  /**
+   * Copies a range of the window into the module's memory unless it is there already. Returns false
+   * if the range is too large.
+   */
   #holds(window: ByteWindow, start: number, end: number): boolean {
     const isSame = window === this.#window && window.generation === this.#generation
     return (isSame && start >= this.#start && end <= this.#end) || this.#copy(window, start, end)

@@ -98,6 +98,8 @@ export function afterStringIn(
     const backslashes = (word ^ 0x5c5c5c5c) - 0x01010101
     const marks = (quotesAndControls | backslashes) & ~word & 0x80808080
     if (marks === 0) continue
+    // The lowest bit of `marks` belongs to the first quote, backslash or control character of the
+    // four bytes.
     at += (31 - Math.clz32(marks & -marks)) >> 3
     if (bytes[at] === QUOTE) return at + 1
     break
@@ -165,6 +167,10 @@ export function afterValue(bytes: Uint8Array, start: number, end: number): numbe
   }
 }
 
+/**
+ * The initial stack of {@link afterNested}, which all calls share. Only deeper JSON allocates a
+ * larger one.
+ */
 const FIRST_LEVELS = new Uint8Array(256)
 
 /**
@@ -176,6 +182,8 @@ function afterNested(bytes: Uint8Array, start: number, end: number): number {
   let depth = 0
   let at = start
   while (at !== NOT_JSON && at < end) {
+    // Each iteration begins at a value. It skips a scalar or opens a level, closes the levels that
+    // end there, and then skips the comma and, in an object, the next member's name.
     const first = bytes[at]
     let needsComma = first !== OPEN_OBJECT && first !== OPEN_LIST
     if (needsComma) at = afterValue(bytes, at, end)
@@ -225,6 +233,7 @@ export function numberAt(bytes: Buffer, start: number, end: number): number {
   const isNegative = bytes[start] === MINUS
   let at = isNegative ? start + 1 : start
   let digits = 0
+  // The divisor stays 0 until the decimal point is found.
   let divisor = 0
   for (const last = Math.min(end, at + EXACT_DIGITS); at < last; at++) {
     const byte = bytes[at] ?? 0
@@ -235,6 +244,7 @@ export function numberAt(bytes: Buffer, start: number, end: number): number {
       divisor *= 10
     }
   }
+  // The number has an exponent, or too many digits to be computed exactly here.
   if (at < end) return Number(bytes.toString('latin1', start, end))
   // Both numbers are exact, so their quotient is rounded only once.
   const size = divisor === 0 ? digits : digits / divisor

@@ -39,6 +39,7 @@ export class JsonTimestamp {
   seconds = 0
   /** Whether this object reads a time of day without a date. */
   readonly isTimeOfDay: boolean
+  /** The fraction of a second, in the units of {@link SECOND}. */
   #fraction = 0
   /** The parser's position in the bytes. After a successful read, the zone begins here. */
   #at = 0
@@ -76,10 +77,16 @@ export class JsonTimestamp {
   plainlyDiffers(bytes: Buffer, start: number, end: number): boolean {
     const iso = this.#iso
     const zoneStart = end - 1 - this.#zone.length
+    // The string is a date alone, and so in UTC. Its digits are comparable only if this time has no
+    // zone either.
     if (end - start === DATE_END + 1)
       return this.#zone.length === 0 && this.#differsBefore(DATE_END, bytes, start)
+    // Digits can be compared by position only if both times have hours, minutes and seconds at the
+    // usual places.
     if (zoneStart < start + SECONDS_END || iso[HOURS_END] !== COLON) return false
     if (bytes[start + HOURS_END] !== COLON || bytes[start + MINUTES_END] !== COLON) return false
+    // Different digits prove a different time only within one zone. If this time has none, the
+    // string must end after its seconds, or in a digit and `Z`.
     const hasSameZone =
       this.#zone.length > 0
         ? hasBytesAt(bytes, zoneStart, this.#zone)
@@ -88,6 +95,9 @@ export class JsonTimestamp {
     return hasSameZone && this.#differsBefore(SECONDS_END, bytes, start)
   }
 
+  /**
+   * Whether the last byte before `end` in which the string differs from `#iso` is a digit in both.
+   */
   #differsBefore(end: number, bytes: Buffer, start: number): boolean {
     const iso = this.#iso
     let at = end - 1
@@ -111,6 +121,7 @@ export class JsonTimestamp {
    */
   read(bytes: Buffer, start: number, end: number): boolean {
     if (this.#readPlain(bytes, start, end)) return true
+    // If the parser has stopped at an escape, the string is read again with its escapes resolved.
     if (bytes[this.#at] !== BACKSLASH) return false
     const plain = Buffer.from(JSON.stringify(stringAt(bytes, start, end)))
     return this.#readPlain(plain, 0, plain.length)
@@ -139,6 +150,8 @@ export class JsonTimestamp {
     if (hasSeparators && !this.#skips(bytes, HYPHEN, SLASH)) return false
     const day = this.#number(bytes, hasSeparators)
     if ((month | day) < 0) return false
+    // The date is followed by `T`. If it has separators, it may instead be followed by blanks, or
+    // end the string and stand for its midnight.
     if (((bytes[this.#at] ?? 0) | LOWER_CASE_BIT) === LOWER_T) this.#at++
     else if (hasSeparators && bytes[this.#at] === BLANK)
       while (bytes[this.#at] === BLANK) this.#at++
@@ -155,6 +168,10 @@ export class JsonTimestamp {
     )
   }
 
+  /**
+   * Sets {@link seconds} from a date and the seconds since its midnight in UTC. Returns false if
+   * either is invalid.
+   */
   #take(year: number, month: number, day: number, time: number): boolean {
     return !Number.isNaN((this.seconds = daysOf(year, month, day) * DAY_SECONDS + time))
   }
@@ -170,6 +187,7 @@ export class JsonTimestamp {
     if (hasSeconds && this.#skips(bytes, DOT, COMMA) && !this.#readFraction(bytes))
       return Number.NaN
     const time = (hours * 60 + minutes) * 60 + seconds
+    // The time 24:00:00 is valid, but not with a fraction above zero.
     return time + Math.sign(this.#fraction) > DAY_SECONDS ? Number.NaN : time
   }
 
@@ -183,6 +201,7 @@ export class JsonTimestamp {
     return first * 10 + second
   }
 
+  /** Moves past the next byte if it is one of the two marks, and returns whether it has. */
   #skips(bytes: Buffer, mark: number, other = mark): boolean {
     if (bytes[this.#at] !== mark && bytes[this.#at] !== other) return false
     this.#at++

@@ -52,6 +52,7 @@ export class NamePattern {
     this.#flag = flag
     this.#noun = noun
     const spelling = meantSpelling(text)
+    // `compileOrReason` returns a string, the reason, for an invalid expression.
     const meant = spelling === undefined ? undefined : compiled(spelling)
     this.#meant = typeof meant === 'string' ? undefined : meant
     const pattern = compiled(PLAIN_NAME.test(text) ? RE2JS.quote(text) : text)
