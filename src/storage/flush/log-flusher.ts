@@ -158,6 +158,8 @@ export class LogFlusher {
         if (!this.isSettled) await this.#flushUpTo(local.activeSegment.baseOffset)
         const { logEnd } = local
         await this.#sync(local.prepareRoll())
+        // The segment is ready for the roll if nothing was appended, and no segment was added,
+        // during the sync.
         if (local.logEnd === logEnd && this.isSettled) return
       }
     })
@@ -216,6 +218,10 @@ export class LogFlusher {
     }))
   }
 
+  /**
+   * Syncs the new snapshots, the segments from the recovery point up to `offset`, and the directory
+   * if it may have a new segment. Then it raises the recovery point to `offset`.
+   */
   async #flushUpTo(offset: bigint): Promise<void> {
     const { local } = this.#log
     const { activeSegment, recoveryPoint, truncationCount, context } = local
@@ -223,6 +229,8 @@ export class LogFlusher {
     const segments = local.segments.range(recoveryPoint, offset)
     await this.#sync(this.#openSnapshots())
     for (const segment of segments) await this.#syncSegment(segment)
+    // The directory entry of a segment that begins at or above the recovery point may not be
+    // durable yet.
     if (added.length > 0 || segments.some(({ baseOffset }) => baseOffset >= recoveryPoint)) {
       await syncDirInBackground(context.fs, context.dir)
     }

@@ -84,6 +84,8 @@ export class AsyncAppends {
   /** Appends a client's v2 batch, and returns a promise only if it has to wait. */
   append(plan: AppendPlan, options: AsyncAppendOptions): AppendInfo | Promise<AppendInfo> {
     const state = this.#state
+    // The writer thread decides whether it writes these bytes in advance. It gets none that will be
+    // planned again.
     const writesAhead =
       options.planAgain === undefined &&
       state.local.activeSegment.file.writer?.shouldTake(plan.bytes.length) === true
@@ -149,6 +151,8 @@ export class AsyncAppends {
     const { info } = await this.#waitingAppends.enqueue(async () => {
       beforeAppend?.()
       if (this.#isNewEpoch(leaderEpoch)) await this.#flusher.beginEpoch(leaderEpoch)
+      // The loop runs at most twice: the second attempt follows the preparation of a roll, and may
+      // roll.
       for (let mayRoll = false; ; mayRoll = true) {
         const appended = this.#tryAppend(checkAndPlan, { writesAhead, mayRoll })
         if (appended !== undefined) return appended
@@ -175,6 +179,8 @@ export class AsyncAppends {
     if (needsRoll(state, plan)) return mayRoll ? { info: this.#appendAndFlush(plan) } : undefined
     const written = writesAhead ? this.#writeAhead(plan) : undefined
     if (written === undefined) return { info: this.#appendAndFlush(plan) }
+    // The log may have changed during the write, so the append is planned again. Bytes that it does
+    // not accept are truncated.
     return written.then(() => {
       try {
         return { info: this.#appendAndFlush(planner()) }

@@ -68,6 +68,8 @@ export function appendAll<T>(
   gathering.onWritten = () => {
     finalCount = outcomes.length
   }
+  // After a failed write, the appends that were written earlier keep their outcomes, and the others
+  // get the error.
   const failed = (error: unknown): LogAppendOutcome[] => {
     if (!(error instanceof KafkatsError)) throw error
     const end = options.stopAtRefusal ? outcomes.length : appends.length
@@ -140,6 +142,8 @@ class GatheredAppends {
     const state = this.#state
     if (plan === undefined) return nothingAppended(state.logStartOffset)
     const { bytes, batches, lastOffset } = plan
+    // Everything of the old leader epoch is written, or truncated if it was only written ahead,
+    // before the new epoch is stored.
     if (changesEpochs(state, batches)) {
       this.write()
       rollBackWriteAhead(state)
@@ -232,6 +236,8 @@ class GatheredAppends {
         segment.append(last.plan.lastOffset, last.plan.bytes, last.plan.batches)
       else segment.appendAll(waiting.map(({ plan }) => plan))
     } catch (error) {
+      // A failed write keeps the log usable only if the segment is as it was, and no sync has
+      // failed.
       const hasChanged = segment.size !== sizeBefore || segment.file.size() < sizeBefore
       if (hasChanged || error instanceof SyncError) state.fail()
       throw error

@@ -97,6 +97,9 @@ export class CheckedBatches {
     const following = this.#scanner.peekOffset()
     if (following !== undefined)
       return following > batch.lastOffset ? undefined : `overlap the next batch, at ${following}`
+    // No batch follows in this segment. The snapshot can judge only the log's last batch, and only
+    // if `#nextOffset` is the true end of its predecessor, which it is not for the first batch of a
+    // scan that began in the middle.
     const knowsPredecessor = position === 0 || position > this.#start
     const isLast =
       this.#nextBaseOffset === undefined && knowsPredecessor && batch.count !== undefined
@@ -115,7 +118,10 @@ export class CheckedBatches {
     const { position, end } = this.#scanner
     const { proof } = this.#range
     const [nextOffset, limit] = [this.#nextOffset, this.#nextBaseOffset]
+    // No offset is missing if the batches reach the next segment.
     if (nextOffset === limit) return
+    // `after` describes the bytes that follow the last whole batch, and is undefined if there are
+    // none.
     const after = eventAfter(file, { position, nextOffset }, end)
     if (after !== undefined && (limit !== undefined || !isTornTail(after)))
       throw beyondSegmentError(logPath, position)

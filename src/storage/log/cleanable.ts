@@ -54,6 +54,8 @@ export function cleanableRange(
   const bound = bounds
     .filter((offset) => offset !== undefined)
     .reduce((min, offset) => (offset < min ? offset : min))
+  // The range ends at the lowest bound, rounded down to the base offset of the segment that holds
+  // it.
   const wanted = bound > firstDirtyOffset ? bound : firstDirtyOffset
   const firstUncleanable = inactive.find((_, index) => nextBase(segments, index) > wanted) ?? active
   const firstUncleanableOffset = firstUncleanable?.baseOffset ?? wanted

@@ -13,6 +13,8 @@ import type { LogState } from './log-state.ts'
 export function closeEndedTransactions(state: LogState): LoadFinding[] {
   const { producerState, local, logStartOffset, logEndOffset } = state
   const firstBase = local.segments.first?.baseOffset ?? 0n
+  // A transaction has ended if the log has its marker, or has none of its batches although it still
+  // covers its first offset.
   const hasEnded = ({ markerOffset, hasBatch, firstOffset }: TransactionTrace): boolean =>
     markerOffset !== undefined ||
     (!hasBatch && firstOffset >= firstBase && firstOffset >= logStartOffset)

@@ -60,6 +60,8 @@ function* checkedBatches(
   const { endOffset } = range
   let { startOffset } = range
   let segment = segments.floor(startOffset) ?? segments.first
+  // The caller asks for offsets before the first segment. They may have been lost with a file, and
+  // not deleted by retention.
   if (segment?.baseOffset === state.logStartOffset && options.requestedStart < segment.baseOffset) {
     const loss = proof.findInGap(0n, segment.baseOffset)
     if (loss !== undefined) throw provenLossError(loss)
@@ -113,6 +115,7 @@ function* uncheckedBatches(state: LogState, range: Range, needsWholeSegments: bo
     }
     const { position } = scanner
     const end = segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
+    // Unreadable bytes at the end of a segment count as damage only if offsets are missing too.
     if (needsWholeSegments && position < scanner.end && nextOffset < end)
       throw beyondSegmentError(segment.logPath, position)
   }

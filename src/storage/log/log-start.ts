@@ -59,6 +59,7 @@ export function rollIfEndingBelow(state: LogState, start: bigint): void {
 export function incrementLogStartOffset(state: LogState, offset: bigint): boolean {
   if (!movesStart(state, offset)) return false
   state.logStartOffset = offset
+  // The recovery point must not pass a roll whose files are still being synced in the background.
   if (state.flusher?.isSettled !== false) state.local.raiseRecoveryPoint(offset)
   state.leaderEpochs.truncateFromStart(offset, state.flusher !== undefined)
   state.flusher?.writeEpochs()
@@ -125,6 +126,7 @@ export function* prepareDeletion(
   const count = deletableCount()
   if (count === 0) return
   state.ensureInPlace()
+  // All segments are to be deleted, so a new active segment is needed first.
   if (count === local.segments.count && local.activeSegment.size > 0) {
     state.ensureWritable()
     yield* awaitInSteps(appends.rollIf(() => deletableCount() === local.segments.count))
@@ -168,6 +170,7 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
   state.writing(() => {
     let toDelete = candidates
     const { segments } = state.local
+    // A log always has a segment, so it rolls before all its segments are deleted.
     if (segments.count === candidates.length) {
       roll(state, 0n)
       const active = state.local.activeSegment.baseOffset

@@ -148,6 +148,7 @@ export class LogState {
 
   #firstUnstableOffset(): bigint | undefined {
     const { firstUnstableOffset, mapEndOffset } = this.producerState
+    // After a failed replay, everything beyond the replayed part counts as unstable.
     const unstable = firstUnstableOffset ?? (this.#replayFailure && mapEndOffset)
     return unstable !== undefined && unstable < this.#logStartOffset
       ? this.local.locate(this.#logStartOffset).offset
@@ -204,6 +205,7 @@ export class LogState {
   /** Rebuilds the producer state from the log up to `lastOffset`, which is excluded. */
   rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
     const { flusher } = this
+    // With a flusher, a snapshot that the rebuild writes is synced in the background.
     const syncLater =
       flusher && ((path: string) => flusher.segmentAdded(this.local.activeSegment.baseOffset, path))
     runToCompletion(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
@@ -237,6 +239,8 @@ export class LogState {
    */
   updateHighWatermark(offset: bigint): bigint {
     const { logEnd, recoveryPoint } = this.local
+    // Records that wait for a required flush must not become visible, so the high watermark rises
+    // only up to the recovery point.
     if (this.isFlushDue && offset > recoveryPoint && offset > this.highWatermark) {
       if (recoveryPoint <= this.highWatermark) return this.highWatermark
       offset = recoveryPoint

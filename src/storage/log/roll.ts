@@ -24,6 +24,7 @@ export function shouldRoll(local: LocalLog, append: RollParams): boolean {
   // leave a small segment behind.
   const comingBytes = Math.min(append.appendBytes, FILLED_SEGMENT_BYTES / 2)
   const isSmall = segment.size + comingBytes <= FILLED_SEGMENT_BYTES
+  // Even a small segment must roll if the append's offsets do not fit it.
   if (!isSmall || !segment.canConvertToRelativeOffset(append.lastOffset)) return true
   return context.hasTooManySegments?.(segments.count) !== true
 }

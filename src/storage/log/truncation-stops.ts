@@ -43,6 +43,10 @@ export function truncationStops(
     .reverse()
 }
 
+/**
+ * Yields the base offsets of batches above `offset` in a segment, about `bytes` apart and in
+ * ascending order.
+ */
 function* stopsInside(segment: LogSegment, offset: bigint, bytes: number): Generator<bigint> {
   try {
     const start = segment.translateOffsetAsKafka(offset)?.position ?? segment.size

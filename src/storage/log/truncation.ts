@@ -74,6 +74,7 @@ export function* approachTruncation(
     yield
     if (!shouldContinue()) return
   }
+  // This is read before the stops change the segment, and is used only for the final truncation.
   const largest = local.segments.floor(offset)?.timestampLostBy(offset)
   // Every truncation removes the snapshots below the log start offset, so do that here in steps.
   // Their segments stay until retention runs.
@@ -218,6 +219,8 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   const { local, leaderEpochs } = state
   const { largest, producers } = takePreparation(state, offset) ?? {}
   if (offset < 0n) throw new InvalidArgumentError(`a log cannot be truncated to offset ${offset}`)
+  // No record is removed, but an epoch that begins at the log end and has no records is, as in
+  // Kafka.
   if (offset >= state.logEndOffset) {
     leaderEpochs.truncateFromEnd(state.logEndOffset)
     return false

@@ -13,7 +13,9 @@ export class PendingProducers implements KnownProducers {
   readonly #known: KnownProducers
   readonly #changed = new Map<string, ProducerStateEntry>()
 
-  /** @param known the state without the pending appends, which this class does not change */
+  /**
+   * @param writtenProducers the state without the pending appends, which this class does not change
+   */
   constructor(known: KnownProducers) {
     this.#known = known
   }

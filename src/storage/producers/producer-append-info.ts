@@ -205,6 +205,7 @@ export class ProducerAppendInfo {
   #checkSequence(producerEpoch: number, firstSequence: number, offset: bigint): void {
     this.#checkVerifiedSequence(firstSequence, offset)
     const updated = this.#updated
+    // A new epoch must begin with sequence 0, unless the log knows no epoch of this producer.
     if (producerEpoch !== updated.producerEpoch) {
       if (firstSequence !== 0 && updated.producerEpoch !== NO_PRODUCER_EPOCH) {
         throw new OutOfOrderSequenceError(
@@ -220,6 +221,7 @@ export class ProducerAppendInfo {
     else if (producerEpoch === current.producerEpoch) lastSequence = current.lastSequence
     const follows =
       firstSequence === lastSequence + 1 || (firstSequence === 0 && lastSequence === MAX_INT32)
+    // A producer that the log did not know before this append may continue with any sequence.
     if (current.producerEpoch !== NO_PRODUCER_EPOCH && !follows) {
       throw new OutOfOrderSequenceError(
         `producer ${this.producerId} sends sequence ${firstSequence}, but its last sequence was ${lastSequence}`,

@@ -77,6 +77,7 @@ export function checkProducers(
       if (duplicate !== undefined) return { duplicate }
     }
     if (
+      // From Kafka 4.2 on, an old epoch is rejected before the verification is checked.
       rules?.checksProducerEpochFirst === true &&
       origin !== 'replication' &&
       batch.isTransactional

@@ -71,7 +71,8 @@ export class ProducerState {
   #snapshots: SnapshotPaths
   /**
    * The entries that {@link prepareSnapshot} has encoded. They serve later rolls too, until the
-   * producers are next checked for expiry.
+   * producers are next checked for expiry. This cache is unrelated to {@link draft}, which returns
+   * a second `ProducerState`.
    */
   #snapshotDraft: SnapshotDraft | undefined
   #mapEndOffset = 0n
@@ -289,12 +290,14 @@ export class ProducerState {
     let count = 0
     for (const entry of this.#producers.values()) {
       const { producerId } = entry
+      // The entry may have been replaced between two steps.
       if (this.#isExpired(entry, now) && this.#producers.get(producerId) === entry) {
         this.#producers.delete(producerId)
         this.#snapshotDraft?.expired(producerId)
       }
       if (++count % PRODUCERS_PER_STEP === 0) yield
     }
+    // The encoded entries are freed, unless a roll is about to write them.
     if (this.#snapshotDraft?.isAwaited !== true) this.#snapshotDraft = undefined
     const steps = this.#verifications.expire(now - this.#options.producerIdExpirationMs)
     while (steps.next().done !== true) {

@@ -81,6 +81,7 @@ export class SnapshotDraft {
         if (++count % PRODUCERS_PER_STEP !== 0) continue
         pieces.push(encodeSnapshotEntries(entries.splice(0)))
         yield
+        // The page was invalidated during the pause, so nothing will use its entries.
         if (this.#pages[i] !== page) break
       }
       page.pieces = [...pieces, encodeSnapshotEntries(entries)]

@@ -27,6 +27,8 @@ export class UnreplicatedTxns {
     // `end` is the end of the list, unless offsets are damaged.
     const end = txns.findLastIndex((each) => each.lastOffset <= lastOffset) + 1
     const next = txns[end]
+    // The new transaction is left out if it lies within the next one. Otherwise it replaces those
+    // that lie within it.
     if (next !== undefined && next.firstOffset <= firstOffset) return
     const start = txns.findLastIndex((each) => each.firstOffset < firstOffset) + 1
     txns.splice(start, end - start, { firstOffset, lastOffset })

@@ -208,6 +208,8 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): BatchSearchR
     const bytes = window.subarray(0, length)
     // A short read means that a broker has truncated or replaced the file since `end` was taken.
     const isLast = start + length >= end || length < windowBytes
+    // A position is examined only if a whole header fits the window. The next window begins at the
+    // first position that was left out.
     const whole = isLast ? length - MIN_BATCH_BYTES + 1 : length - overlap
     const stop = Math.min(whole, to - start)
     let probeAt = 0

@@ -184,6 +184,8 @@ function abortedTransactions(
   params: FetchParams,
 ): readonly AbortedTransaction[] {
   const { segments, startOffset, logEndOffset } = params
+  // The range ends at the first index entry after the read bytes. Without one, it ends at the
+  // offset that a scan finds, at the next segment, or at the log end.
   const upperBound =
     segment.offsetIndex.fetchUpperBoundOffset(
       { offset: startOffset, position: data.fetchOffset.position ?? 0 },
