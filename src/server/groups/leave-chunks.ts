@@ -16,7 +16,7 @@ const MEMBERS_AT_ONCE = 1000
  * for each name, and must decrement it.
  */
 const NAMES_AT_ONCE = 10_000
-/** A long name counts as one name for each time this many bytes. */
+/** The number of bytes of names that cost as much as one name, so that long names count more. */
 const BYTES_PER_NAME = 256
 /** The number of assigned partitions that take as long to release as one name. */
 const PARTITIONS_PER_NAME = 5

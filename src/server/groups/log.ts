@@ -182,6 +182,7 @@ export class GroupLog extends CoordinatorLog {
       yield
     }
     const bytes = builder.build()
+    // A batch that was large enough for a pause also gets one before its append.
     if (pauseAt > BYTES_PER_STEP) yield
     return bytes && { bytes, isTransactional: producer !== undefined, isLoneTombstone }
   }
@@ -196,6 +197,7 @@ export class GroupLog extends CoordinatorLog {
     batch: GroupBatch,
     guard: VerificationGuard | true = true,
   ): GroupAppend {
+    // The build has returned an error, or undefined because there is nothing to write.
     if (typeof batch !== 'object') return batch ?? { baseOffset: -1n }
     const target = this.target(partition)
     if (typeof target === 'string') return coordinatorError(target)

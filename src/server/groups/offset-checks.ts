@@ -94,6 +94,7 @@ function checkMember(
 ): ErrorName | undefined {
   if (generation < 0 && group.members.size === 0) return undefined
   const isOld = apiVersion !== undefined && apiVersion < MEMBER_EPOCH_VERSION
+  // `classic` is null for a member of the consumer protocol, which must use a newer version.
   if (isOld && group.members.get(memberId)?.classic === null) return 'UNSUPPORTED_VERSION'
   return checkEpoch(group, memberId, generation)
 }

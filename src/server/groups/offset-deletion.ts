@@ -108,6 +108,9 @@ function hasExpired(
   const committed = offsets.get(key)
   if (committed === undefined || offsets.isPending(key)) return false
   if (isSubscribed(key.topic)) return false
+  // Retention counts from the commit, or from the time at which a classic group that has had
+  // members became Empty. While such a group has members, offsets expire only if it is Stable and
+  // its subscriptions are known.
   let since = committed.commitTimestamp
   if (group.type === 'classic' && group.protocolType !== null) {
     if (group.state === 'Empty') {
@@ -117,6 +120,7 @@ function hasExpired(
     }
   }
   const now = BigInt(table.clock.now())
+  // A commit that named its own retention has a fixed time of expiry.
   if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
   return now - since >= BigInt(retentionMs)
 }

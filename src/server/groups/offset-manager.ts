@@ -260,12 +260,16 @@ export class OffsetManager {
       const batch = yield* this.#encode(encoded)
       const group = check()
       if (typeof group === 'string') return group
+      // The offsets of a deleted topic with this name are still being removed, so the client must
+      // retry.
       if (commit.offsets.some(({ topic }) => isHidden(topic))) break
       const coordinatorPartition = this.#table.log.partitionFor(groupId)
       const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
       if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) break
       const errors = this.#admit(commit, transaction)
       offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
+      // The batch is appended only if it holds exactly the admitted offsets. Otherwise the next
+      // attempt encodes those.
       const isEncoded =
         offsets.length === encoded.offsets.length &&
         offsets.every((each, i) => each === encoded.offsets[i])
@@ -297,6 +301,7 @@ export class OffsetManager {
     return undefined
   }
 
+  /** Whether the commit would add pending offsets beyond {@link MAX_OVERLAPS}. */
   #overlapsTooMuch({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
     const store = this.#table.offsets
     if (store.overlaps + offsets.length <= MAX_OVERLAPS) return false
@@ -373,6 +378,7 @@ export class OffsetManager {
     let looks = 0
     const topics = offsets.ofGroup(groupId)
     for (const [topic, partition] of copiedKeysOf(topics)) {
+      // Beyond the snapshot, pause after each chunk, and give up if the group is gone afterwards.
       if (++looks > OFFSETS_PER_SNAPSHOT && looks % OFFSETS_AT_ONCE === 1) {
         yield
         if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'

@@ -60,6 +60,7 @@ export function replayEvent(
     return
   }
   const known = state.get(key.group)
+  // A group that only commits offsets has no record of its own.
   if (known === undefined) state.add(new ClassicGroup(key.group, state.clock))
   const committed = committedOffset(value, offset)
   if (producerId === undefined) state.offsets.commit(key, committed)
@@ -106,12 +107,14 @@ function replayConsumerGroup(
 ): void {
   const { groupId } = record.key
   let group = state.get(groupId)
+  // The first record of a consumer group replaces any classic group with its id.
   if (group?.type !== 'consumer') {
     if (record.value === null) return
     state.remove(groupId)
     group = new ConsumerGroup(groupId)
     state.add(group)
   }
+  // `replay` returns false for the group's own tombstone.
   if (!group.replay(record)) state.remove(groupId)
 }
 
@@ -126,6 +129,7 @@ function replayUnsupportedGroup(
 ): void {
   const { groupId } = record.key
   const group = state.get(groupId)
+  // `replay` returns true if the record deleted the group's last live record.
   if (state.unsupportedGroups.replay(record)) {
     const isBare = group?.type === 'classic' && group.protocolType === null
     if (isBare && state.offsets.eachOf(groupId).next().done === true) state.remove(groupId)

@@ -164,6 +164,9 @@ export class GroupTable {
     return group === undefined || this.#isUnloaded(group) ? undefined : group
   }
 
+  /**
+   * Whether the group's partition has been unloaded, so that the group only waits to be removed.
+   */
   #isUnloaded({ idHash }: Group): boolean {
     return (
       this.#unloadedGroups.length > 0 && !this.#loader.loads.has(idHash % this.log.partitionCount)
@@ -234,6 +237,7 @@ export class GroupTable {
    * @returns false if no work is left
    */
   loadNext(): boolean {
+    // The first kind of work that is not finished takes the slice.
     if (this.offsets.settleNext() || !this.#forgetUnloaded() || !this.#resumeSome()) return true
     return this.#loader.loadNext()
   }
@@ -319,6 +323,7 @@ export class GroupTable {
     this.#groups.delete(groupId)
   }
 
+  /** Stops the timers of a group and stops counting it, but leaves its entry in `#groups`. */
   #release(groupId: string): void {
     const group = this.#groups.get(groupId)
     if (group === undefined) return
@@ -341,6 +346,8 @@ export class GroupTable {
     const batch = yield* this.log.build(
       partition,
       [...keys, ...this.groupTombstonesOf(groupId)],
+      // An item is either a tombstone of the group itself, which has a `type`, or the key of an
+      // offset.
       (gone) => ('type' in gone ? encoded(gone) : offsetTombstone(gone)),
     )
     const appended = this.log.appendBatch(partition, batch)

@@ -71,6 +71,8 @@ function admitStatic(
     return { member }
   }
   if (holder === undefined) return { member: group.members.get(memberId) ?? newMember(memberId) }
+  // The instance id is free if its holder has left temporarily, or uses the classic protocol. A
+  // classic join, which has no epoch, may always take it over.
   const isReleased = holder.epoch === STATIC_LEAVE_EPOCH || holder.classic !== null
   if (epoch !== undefined && !isReleased) {
     throw new GroupRefusal(
@@ -78,6 +80,7 @@ function admitStatic(
       `Static member ${memberId} with instance id ${instanceId} cannot join the group because the instance id is owned by ${holder.memberId} member.`,
     )
   }
+  // The new member inherits the subscription, the assignment and the target of the holder.
   const member = { ...holder, memberId, epoch: 0, previousEpoch: 0 }
   const { groupId } = group
   const target: Assignment = group.target(holder.memberId) ?? new Map()

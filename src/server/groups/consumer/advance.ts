@@ -65,6 +65,8 @@ export function* advance(change: MemberUpdate, records: GroupRecord[]): Steps<Co
     records.push(...targets.records)
     target = targets.targetOf(updated.memberId)
   } else {
+    // The target is still valid. That of a returning static member is stored under its old member
+    // id.
     const owner =
       updated.instanceId === null
         ? updated.memberId

@@ -110,6 +110,8 @@ export class ClassicMembers {
     if (table.usage.protocolBytes + sizeOfProtocols(protocols) > maxProtocolBytes) {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'The members of all groups say too much.')
     }
+    // If the join replaces the last member of the consumer protocol, the group becomes a classic
+    // one.
     const holder = group.staticMember(instanceId)
     const isDowngraded =
       holder !== undefined &&
@@ -148,6 +150,8 @@ export class ClassicMembers {
         `${protocolName} is not the protocol that the group has selected.`,
       )
     }
+    // The group has moved on since the join. A member that must revoke partitions still gets its
+    // reduced assignment first.
     if (group.epoch > member.epoch && member.state !== MEMBER_STATES.unrevoked) {
       this.#startJoinTimeout(group, member)
       throw new GroupRefusal('REBALANCE_IN_PROGRESS', `Member ${member.memberId} should rejoin.`)
@@ -168,6 +172,8 @@ export class ClassicMembers {
   heartbeat(group: ConsumerGroup, request: Identity & { readonly generation: number }): ErrorName {
     const member = classicMember(group, request, request.generation)
     this.#membership.restartSession(group, member)
+    // The member must join again if the group has a newer epoch, if it must revoke partitions, or
+    // if the partitions that it waited for have been released.
     const mustJoin =
       member.epoch < group.epoch ||
       member.state === MEMBER_STATES.unrevoked ||

@@ -247,6 +247,8 @@ export function toClassicGroup(
       ),
     )
   try {
+    // The group is built twice: first without a protocol, so that its members can vote for one, and
+    // then with assignments in that protocol.
     return build(build(null).selectProtocol())
   } catch (error) {
     throw new GroupRefusal(

@@ -202,6 +202,10 @@ export class ConsumerGroup {
     return bytes + patternChars * CHAR_BYTES + this.#partitionBytes
   }
 
+  /**
+   * The memory of the assignments, as the largest of three estimates: by owners, by targets and by
+   * current assignments.
+   */
   get #partitionBytes(): number {
     let ownedBytes = 0
     for (const { size } of this.#owners.values()) ownedBytes += TOPIC_BYTES + size * PARTITION_BYTES
@@ -325,6 +329,7 @@ export class ConsumerGroup {
       case 'ConsumerGroupRegularExpression':
         this.#replayPattern(record.key.regularExpression, record.value)
         break
+      // The records of other kinds of groups and of offsets change nothing here.
       default:
     }
     return true
@@ -370,6 +375,8 @@ export class ConsumerGroup {
     const before = this.#members.get(memberId)
     if (value === null) {
       if (before === undefined) return
+      // The tombstone releases the member's partitions. The member itself stays until the tombstone
+      // of its metadata.
       const gone = { assigned: NOTHING_ASSIGNED, revoking: NOTHING_ASSIGNED }
       this.#put({ ...before, ...gone, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH })
       return
@@ -427,6 +434,9 @@ export class ConsumerGroup {
     else this.#patternCounts.delete(pattern)
   }
 
+  /**
+   * Adds or replaces a member, and updates the counts of subscribers and the owners of partitions.
+   */
   #put(member: ConsumerMember): void {
     const { memberId, instanceId } = member
     this.#countNames(this.#members.get(memberId)?.topicNames ?? [], member.topicNames)

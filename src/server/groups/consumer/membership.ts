@@ -209,6 +209,8 @@ export class ConsumerMembership {
     if (request.subscribedTopicNames !== null) yield
     if (!isSameSubscription(updated, member)) records.push(memberRecord(groupId, updated))
     const isResolved = patterns.change(group, member, updated, request.patternFault, records)
+    // A new target is needed for a new group, for a switch to a regular expression that is already
+    // resolved, and for other topic names.
     const isChanged =
       group.epoch === 0 || isResolved || !isSameSet(updated.topicNames, member.topicNames)
     const next = yield* advance(
@@ -236,6 +238,7 @@ export class ConsumerMembership {
     this.restartSession(written, next)
     this.#updateRevocationTimer(written, updated, next)
     if (isStale) patterns.resolve(groupId, request.maySee)
+    // A heartbeat with all fields set asks for the whole state, as clients do after an error.
     const isFull =
       request.rebalanceTimeoutMs !== -1 &&
       (request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null) &&
@@ -421,6 +424,7 @@ export class ConsumerMembership {
     const membership = membershipWith(group, { gone })
     const isClassic = membership.members.length > 0 && this.#canDowngrade(group, membership.members)
     if (isClassic && this.downgrade(group, { gone })) return
+    // The regular expressions that no remaining member subscribes to are deleted too.
     const left = new Set(membership.members.map(patternOf))
     const patterns = new Set(members.map(patternOf))
     const unused = [...patterns].filter((pattern) => pattern !== undefined && !left.has(pattern))
@@ -564,6 +568,7 @@ export class ConsumerMembership {
     if (group?.type !== 'consumer') return
     const all = expired.flatMap((memberId) => group.members.get(memberId) ?? [])
     const leaving = all.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
+    // One chunk is removed now, and the members that remain in `all` are scheduled again.
     const members = all.splice(0, leaveChunkSize(group, leaving, table.log))
     for (const { memberId } of all) this.expire(groupId, memberId)
     try {
@@ -591,6 +596,8 @@ export class ConsumerMembership {
     const { revocation } = this.timersOf(group, memberId)
     if (state !== MEMBER_STATES.unrevoked) {
       revocation.stop()
+    // `before` is the same object if reconciliation changed nothing, and the timer then keeps
+    // running.
     } else if (member !== before) {
       revocation.start(member.rebalanceTimeoutMs, () => {
         const now = this.options.table.find(groupId)

@@ -57,7 +57,9 @@ export class PatternResolver {
   readonly #onFailure: (error: unknown) => void
   /** The ids of the groups whose expressions are being resolved. */
   readonly #resolving = new Set<string>()
+  /** A cache of the names of all topics, valid for one `topicsRevision` of the metadata. */
   #listed: { readonly revision: object; readonly names: readonly string[] } | undefined
+  /** The `creationRevision` of the metadata at the last check for new topics. */
   #seenCreation: object | undefined
   /** The offset of the metadata log at which a topic creation was last noticed. */
   #newTopicsAt = 0n
@@ -137,9 +139,12 @@ export class PatternResolver {
     const isLast = old !== undefined && pattern !== old && group.subscribersOf(old) === 1
     const count = group.subscribedPatternCount + Number(isNew) - Number(isLast)
     if (count === 0 || this.#resolving.has(group.groupId)) return false
+    // A group's expressions are resolved together, so any of them shows the last resolution.
     const [last] = group.patterns.values()
     const now = BigInt(this.#clock.now())
     if (last !== undefined && now <= last.timestamp + BigInt(MIN_INTERVAL_MS)) return false
+    // Resolve if an expression is new or unresolved, if a topic has been created since, or if the
+    // refresh is due.
     return (
       isNew ||
       last === undefined ||
@@ -149,6 +154,7 @@ export class PatternResolver {
     )
   }
 
+  /** Checks for new topics, and returns the metadata offset at which one was last noticed. */
   #lastNewTopics(): bigint {
     const { creationRevision } = this.#image()
     if (this.#seenCreation !== creationRevision) this.#newTopicsAt = this.#metadataOffset()
@@ -170,6 +176,7 @@ export class PatternResolver {
   resolve(groupId: string, maySee: (topic: string) => boolean = () => true): void {
     const group = this.#table.find(groupId)
     if (group?.type !== 'consumer') return
+    // Notice new topics now, so that they do not make this resolution look stale later.
     this.#lastNewTopics()
     const patterns = [...subscribedPatterns(group)]
     if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {

@@ -44,6 +44,8 @@ export function* reconcile(
         ? member
         : yield* computeNextAssignment(member, member.epoch + 1, goal)
     default:
+      // A newer Kafka wrote this state. The member can start afresh only if it reports no
+      // partitions.
       if (goal.owned === null || goal.owned.length > 0) {
         throw new GroupRefusal(
           'FENCED_MEMBER_EPOCH',
@@ -86,6 +88,7 @@ function* computeNextAssignment(
   yield* prepareJavaOrder(new Map(surplus))
   yield
   const revoking = inJavaOrder(new Map(surplus))
+  // The member gets nothing new while it still owns partitions that it must revoke.
   if (revoking.size > 0 && ownsAnyOf(revoking, goal.owned)) {
     yield* prepareJavaOrder(new Map(kept))
     return {
@@ -97,6 +100,7 @@ function* computeNextAssignment(
       revoking,
     }
   }
+  // Add the partitions of the target that no member owns, and wait for the others.
   const next = new Map(kept)
   for (const [topicId, partitions] of goal.target) {
     const keep = next.get(topicId) ?? []

@@ -45,6 +45,7 @@ export function membershipWith(
   const count = (names: readonly string[], by: number): void => {
     for (const name of names) difference.set(name, (difference.get(name) ?? 0) + by)
   }
+  // Nothing is counted if the only change is a member that keeps its list of topics.
   if (leaving.length !== 1 || leaving[0] !== coming[0]) {
     for (const names of leaving) count(names, -1)
     for (const names of coming) count(names, 1)
@@ -71,6 +72,7 @@ export function* subscribedTopics(
     const topic = topics.get(name)
     if (topic !== undefined) subscribed.add(topic)
   }
+  // Go through the subscribed names or through the existing topics, whichever are fewer.
   const isFew = topicNames.reduce((sum, { size }) => sum + size, 0) < topics.size
   for (const names of isFew ? topicNames : [topics]) {
     yield* eachInSteps(names.keys(), (name) => {

@@ -83,6 +83,7 @@ export function* computeTargets(
   const subscribed: SubscribedMember[] = []
   const isAlike = isHomogeneous(membership)
   let [looked, subscriptions] = [0, 0]
+  // The assignor gets the members in the order of a Java `HashMap`, as it does in Kafka.
   const hashed = yield* mapInSteps(keys, (id) => [id, javaStringHash(id)] as const)
   for (const [memberId] of hashMapOrder(hashed, ([, hash]) => hash)) {
     const isUpdated = memberId === updated.memberId
