@@ -60,6 +60,8 @@ export async function hasStaleKeys(
   const source = new ClusterPartition(cluster, topic, partition, leaders)
   let range = await rangeOf(cluster, copy)
   const { lastStableOffset: open, logEndOffset } = copy.log
+  // The copy has an open transaction that the cluster has decided. This checks the third sign
+  // above.
   if (open < logEndOffset && open < range.endOffset) {
     if (open < range.startOffset) return true
     const first = new BatchFetcher(fetcher, source, { startOffset: open, endOffset: open + 1n })
@@ -80,6 +82,8 @@ export async function hasStaleKeys(
     // If retention has overtaken the read, it continues at the new start.
     else if (range.startOffset === startOffset) throw failure
   }
+  // `finish` gives the offsets of the keys that are still unconfirmed, in order. Only those from
+  // the cluster's log start offset on count.
   const stale = keys.finish()
   return indexFrom(stale, range.startOffset) < stale.to
 }
@@ -139,6 +143,8 @@ async function confirmKeys(
       for (const { key, offset } of found.isAborted ? [] : recordsOf(found.batch)) {
         if (key === null) continue
         keys.update(key, (stored) => {
+          // A tombstone that the cluster has too is confirmed. If the cluster has an earlier record
+          // of its key, the key counts as stale until the tombstone or a later record is read.
           const last = stored < 0n ? flipped(stored) : stored
           return offset < last ? last : CONFIRMED
         })

@@ -78,6 +78,7 @@ export class MirrorStateFile {
    */
   markMayLackTombstones(topic: string, partition: number): void {
     const { mayLackTombstones, uncheckedPartitions } = this.topicState(topic)
+    // An undefined list means that all partitions are unchecked, so it stays undefined.
     const known = mayLackTombstones === false ? [] : uncheckedPartitions
     if (mayLackTombstones === true && known?.includes(partition) !== false) return
     this.change(topic, {
@@ -141,6 +142,7 @@ function forgetLosses(logDir: string, count: number): void {
   try {
     const { unreportedLosses = [], ...state } =
       readMirrorState(diskFileSystem, logDir) ?? UNKNOWN_STATE
+    // If another run has changed the list meanwhile, all of it stays to be reported.
     if (unreportedLosses.length === count) writeMirrorState(logDir, state)
   } finally {
     lock.release()

@@ -25,6 +25,7 @@ export interface MirrorTopicChoice {
 }
 
 export interface SelectedTopics {
+  /** The selected topics that the cluster's catalog has. */
   readonly listed: readonly CatalogTopic[]
   /**
    * The selected topics that the mirror has and the cluster does not list, and whether they are
@@ -61,6 +62,7 @@ export class MirrorTopicSelection {
    * mirror has a topic
    */
   async check(cluster: Cluster, catalog: Catalog, mirrored: readonly string[]): Promise<void> {
+    // The predicate is built only for the errors that building it throws.
     this.#chooser(catalog, mirrored)
     for (const [wanted, found] of this.#match(catalog, mirrored)) {
       if (catalog.topics.get(wanted)?.isInternal === true) {
@@ -107,7 +109,8 @@ export class MirrorTopicSelection {
 
   /**
    * Returns a predicate for the selected topics.
-   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}
+   * @throws InvalidArgumentError if an `--exclude-topic` pattern fails the check of
+   * {@link TopicPattern.refuseLeftOut} against the topics that remain selected
    */
   #chooser(
     catalog: Catalog,

@@ -126,6 +126,7 @@ function applyResponse(
       const name = errorName(errorCode)
       if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
       else if (DECLINED.includes(name)) placed.led.declined()
+      // Any other error may be transient, so the partition is sent again.
       else if (!SUPERSEDED.includes(name)) continue
       left.delete(key)
     }

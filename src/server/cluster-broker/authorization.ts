@@ -25,6 +25,8 @@ export async function authorizerOf(
   const list = (): AccessControlList => now().accessControl
   return (
     configuredAuthorizer(config, list) ??
+    // The broker's own config has no authorizer. The third argument forces one if the cluster has
+    // ACLs or its controllers have an authorizer.
     configuredAuthorizer(config, list, list().size > 0 || (await haveAuthorizer(channel)))
   )
 }

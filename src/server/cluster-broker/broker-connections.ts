@@ -24,6 +24,7 @@ interface OpenedConnection {
 /** One connection to each other broker, opened on first use at the address in the metadata. */
 export class BrokerConnections implements Brokers {
   readonly bootstrap = 'the cluster'
+  /** Returns the current metadata of the cluster. */
   readonly #now: () => ClusterImage
   readonly #listenerName: string
   readonly #credentials: InterNodeCredentials

@@ -51,6 +51,7 @@ export function respondingWhenReplicated(
       : [TRANSACTIONS_TOPIC, transactions]
     return [...new Set(ids.map((id) => coordinator.partitionFor(id)))]
       .map((index = -1) => replicas.partition(topic, index))
+      // A string is the name of the error for a partition that this broker does not lead.
       .filter((partition) => typeof partition !== 'string')
   }
   return handlers.map((handler) => {
@@ -70,9 +71,13 @@ export function respondingWhenReplicated(
         return Promise.resolve(answering).then(async (answer) => {
           const after = partitionsOf(api, ids)
           const epochs = new Map(after.map((now) => [now.partition, now.leaderEpoch]))
+          // The response is valid only if this broker has led the partitions in one leader epoch
+          // throughout the request.
           const isCoordinator = before.every((was) => epochs.get(was.partition) === was.leaderEpoch)
           if (!isCoordinator) return 'close'
           const { connection } = context
+          // While the response waits for the replicas, the memory of the request is given up, and
+          // the response is counted instead.
           ids = []
           connection.releaseFrame()
           connection.withhold(answer)

@@ -38,6 +38,8 @@ export class FollowerReplica extends PartitionCopy {
       isWanted: () => boolean,
     ): Promise<void> | undefined => {
       this.#endBeforeTruncation ??= options.log.logEndOffset
+      // A long truncation is done in steps, so that other work can run. If it needs none, the
+      // caller continues without waiting.
       const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
       const first = steps.next()
       if (first.done === true) return undefined

@@ -175,6 +175,10 @@ export class LeaderPartition implements Followers {
     return lowest
   }
 
+  /**
+   * Returns the outcome of an append with `acks=all` that ends at `offset`, or undefined while it
+   * is not yet replicated.
+   */
   replicationOf(offset: bigint): ErrorName | undefined {
     if (this.log.highWatermark < offset) return undefined
     return this.#maximalIsr.size >= this.effectiveMinIsr
@@ -203,6 +207,8 @@ export class LeaderPartition implements Followers {
     }
     const now = this.#options.now()
     const { logEndOffset } = this.log
+    // A follower that reaches the log end offset of its previous fetch was caught up at the time of
+    // that fetch. Under constant writes, it might never reach the current one.
     if (fetchOffset >= logEndOffset) follower.caughtUpAt = now
     else if (fetchOffset >= follower.leaderEnd) {
       follower.caughtUpAt = Math.max(follower.caughtUpAt, follower.fetchedAt)
@@ -247,6 +253,8 @@ export class LeaderPartition implements Followers {
   #proposeJoining(id: number, { logEndOffset, brokerEpoch }: Follower): void {
     const { isr } = this.#state
     if (this.#proposed !== undefined || isr.includes(id)) return
+    // A follower must also have reached the start of this leader epoch, because the previous leader
+    // may have committed records above this leader's high watermark.
     if (logEndOffset < this.log.highWatermark || logEndOffset < this.#epochStart) return
     const known = this.#options.epochOf(id)
     if (known === undefined || (brokerEpoch !== -1n && brokerEpoch !== known)) return

@@ -91,6 +91,10 @@ export class ObservedMetadata implements MetadataStore {
   readonly #partitions = new MapVersions<readonly PartitionState[]>()
   #published: ClusterImage
   #state: MetadataState
+  /**
+   * The state's count of changes when it was last published. While the state and this count stay
+   * the same, no new image is needed.
+   */
   #changes: number
   #lastOffset: bigint
   #onPublish: (now: ClusterImage) => Steps<void> | undefined = () => undefined

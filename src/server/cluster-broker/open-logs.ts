@@ -76,9 +76,12 @@ export function openLogs(
  * @throws StorageIoError
  */
 export function refuseDamaged(logs: LogDirectories): void {
+  // `logs.fail` marks the directory of a full disk as failed, and returns false if no other
+  // directory is left.
   const damaged = [...logs.offline.values()].find(
     (log) => !(isOutOfSpace(log.error) && logs.fail(log.error)),
   )
+  // Each call takes only some of the logs of the failed directories offline.
   while (logs.takeOffline().length > 0);
   if (damaged === undefined) return
   const { dir, error } = damaged

@@ -111,6 +111,8 @@ export class Replication {
         options.onWritability?.(name, failure)
         const partition = logs.logs.get(name)
         if (failure === undefined || partition === undefined) return
+        // A failure of the machine, as opposed to one of the disk, leaves the directory online
+        // unless it has closed the log.
         if (!isMachineFailure(failure) || !partition.log.isOpen)
           this.#diskFailed(failure, partition)
       },
@@ -183,6 +185,7 @@ export class Replication {
     const { logs, lifecycle } = this.#parts
     const { length } = logs.failedIds
     if (!logs.fail(error, partition)) return this.#setup.fatal(error)
+    // The directory had failed already.
     if (logs.failedIds.length === length) return
     const { failure } = logs.directories.findLast((each) => each.failure !== undefined) ?? {}
     this.#setup.failed('log directories')(failure)

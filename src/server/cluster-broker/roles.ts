@@ -98,6 +98,10 @@ export class Roles {
   #creation: Steps<void> | undefined
   /** Resolves when the renaming of deleted partition directories is durable. */
   #removal: Promise<void> | undefined
+  /**
+   * The timer that checks the lag of followers. Undefined after `stop`, which the background tasks
+   * take as the signal to end.
+   */
   #lagTimer: NodeJS.Timeout | undefined
   /** Counts the expansions and shrinks of ISRs, for the metrics. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
@@ -181,6 +185,8 @@ export class Roles {
       const isApplied =
         before?.topicId === replica.topicId &&
         before.state.partitionEpoch === replica.state.partitionEpoch
+      // During a controlled shutdown, unchanged partitions are applied again, so that those whose
+      // ISR lacks this broker are no longer followed.
       if (isApplied && !this.isShuttingDown) continue
       if (isFirst || logs.has(key) || offline.has(key)) {
         this.#attempt(key, replica, () => this.#applyRole(key, replica))
@@ -206,6 +212,7 @@ export class Roles {
   }
 
   *#create(wanted: readonly AssignedReplica[]): Steps<void> {
+    // A new log may have the name of a deleted one, so the deletions are made durable first.
     if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
     for (const [i, replica] of wanted.entries()) {
       // Fetching begins for the logs created so far, because producers may be waiting for them.
@@ -280,6 +287,8 @@ export class Roles {
   #applyRole(key: string, replica: AssignedReplica): void {
     const { logs, nodeId, replicas } = this.#options
     const { topic, topicId, partition, state } = replica
+    // An offline log may belong to an earlier topic with the same name, and then must not block
+    // this replica.
     if (logs.offline.has(key)) logs.forgetNamesakes(replica)
     if (logs.offline.has(key)) return
     const obstacle = this.#obstacleTo(key, topic)

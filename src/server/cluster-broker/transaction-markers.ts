@@ -87,6 +87,8 @@ export function markersToLeaders(options: {
     leader: number,
     marker: WritableTxnMarker,
   ): Promise<ErrorsByProducer | undefined> => {
+    // Without a response, the partitions fail with LEADER_NOT_AVAILABLE, and the coordinator
+    // retries them.
     if (isMisdirected(leader, marker)) return undefined
     if (leader !== nodeId) return batcher.send(leader, marker)
     const { length } = marker.topics
@@ -132,6 +134,7 @@ export function markersToLeaders(options: {
     const count = partitionStatesOf(now(), TRANSACTIONS_TOPIC).length
     const index = coordinatorPartition(transactionalId, Math.max(1, count))
     const partition = replicas.partition(TRANSACTIONS_TOPIC, index)
+    // A string is the name of an error: this broker no longer leads the coordinator's partition.
     if (typeof partition === 'string' || !(await areReplicated(replicas, [partition]))) {
       return places.map(() => 'COORDINATOR_NOT_AVAILABLE')
     }

@@ -59,6 +59,7 @@ export function clusterCoordinator(
     try {
       const index = transactions.partitionFor(transactionalId) ?? -1
       const led = replicas.partition(TRANSACTIONS_TOPIC, index)
+      // A string is the name of an error: this broker does not lead the coordinator's partition.
       if (typeof led === 'string') return await remote(coordinator, producer, partitions, adds)
       // Nothing may yield between these two calls: the wait must be for the leader epoch in which the coordinator
       // has decided.
@@ -111,6 +112,8 @@ function remoteCoordinator(
         partitions: [...own],
       }))
       const response = await batcher.send(brokerId, { ...transaction, topics })
+      // Undefined means that no response came, and a string is the name of an error for the whole
+      // request.
       if (response === undefined) return unavailable(partitions)
       if (typeof response === 'string') return partitions.map(() => response)
       const byPartition = errorsOf(response.get(transactionalId))

@@ -45,6 +45,8 @@ function lifecycleApis({ cluster }: Controls): ApiHandler[] {
       request: BROKER_REGISTRATION_REQUEST,
       response: BROKER_REGISTRATION_RESPONSE,
       handle: (request) => {
+        // `register` returns the broker's epoch as a bigint, or the name of the error with which it
+        // refuses the broker.
         const outcome = cluster.register(request)
         return typeof outcome === 'bigint'
           ? { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, brokerEpoch: outcome }
@@ -146,6 +148,7 @@ function metadataLogApis({ log }: Controls, fetchWaitMs?: number): ApiHandler[] 
       cost: { waitsForOthers: true },
       handle: async ({ topics, maxWaitMs }, { advertised }) => {
         const { fetchOffset = 0n } = topics[0]?.partitions[0] ?? {}
+        // A broker that has all the metadata waits for the next write, as in a long poll.
         if (fetchOffset === log.endOffset) await log.nextWrite(fetchWaitMs ?? maxWaitMs)
         const partition: PartitionData = {
           partitionIndex: 0,

@@ -77,6 +77,7 @@ export class ClusterControl {
     const { brokerId, incarnationId, features, rack, logDirs } = request
     const known = this.#brokers.get(brokerId)
     if (request.clusterId !== this.#log.clusterId) return 'INCONSISTENT_CLUSTER_ID'
+    // The same run of the broker repeats its request.
     if (known?.incarnationId === incarnationId) return known.brokerEpoch
     // Kafka also makes a fenced broker wait until its session is over, which would only slow a test
     // down.
@@ -87,6 +88,8 @@ export class ClusterControl {
     if (fault !== undefined) return fault
     const wasClean = known === undefined || known.brokerEpoch === request.previousBrokerEpoch
     this.#onLog(`broker ${brokerId} registers${wasClean ? '' : ' after an unclean shutdown'}`)
+    // A crashed broker may have lost records, so it must leave the eligible leader replicas (ELR),
+    // if the cluster has them.
     const hasCrashed = !wasClean && this.#replication.hasElr
     this.#log.write(this.#replication.removeBroker(brokerId, { hasCrashed }))
     const brokerEpoch = this.#log.endOffset
@@ -133,18 +136,22 @@ export class ClusterControl {
   heartbeat(broker: RegisterBrokerRecord, request: BrokerHeartbeatRequest): HeartbeatResult {
     const { brokerId } = broker
     const { currentMetadataOffset: metadataOffset, wantFence, wantShutDown } = request
+    // A broker's epoch is the offset of its registration record.
     const isCaughtUp = metadataOffset >= broker.brokerEpoch
     let { shutdownOffset } = this.#sessions.get(brokerId) ?? {}
     let shouldShutDown = false
     this.#failDirectories(broker, request.offlineLogDirs)
     if (broker.fenced) {
+      // A fenced broker leads nothing, so it may stop at once.
       shouldShutDown = wantShutDown
       const isGone = this.#isAlive(broker) === false
       if (!wantShutDown && !wantFence && isCaughtUp && !isGone) this.#unfence(broker)
     } else if (shutdownOffset !== undefined) {
+      // A controlled shutdown ends when the other brokers know the new leaders.
       shouldShutDown = !this.#leadsAny(brokerId) && this.#haveAllSeen(shutdownOffset)
     } else if (wantShutDown && !wantFence && this.#leadsAny(brokerId)) {
       this.#onLog(`broker ${brokerId} begins a controlled shutdown`)
+      // The broker must hand over its partitions before it may stop.
       const begun = registrationChange(broker, { inControlledShutdown: 1 })
       this.#log.write([begun, ...this.#replication.removeBroker(brokerId)])
       shutdownOffset = this.#log.endOffset - 1n
@@ -208,6 +215,7 @@ export class ClusterControl {
   #unfence(broker: RegisterBrokerRecord): void {
     this.#onLog(`broker ${broker.brokerId} is unfenced`)
     const elections = this.#replication.electMissingLeaders(broker.brokerId)
+    // In Kafka's BrokerRegistrationChangeRecord, -1 clears a flag, and 1 sets it.
     this.#log.write([registrationChange(broker, { fenced: -1 }), ...elections])
   }
 
