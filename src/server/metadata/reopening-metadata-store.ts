@@ -81,9 +81,11 @@ export function unlessStillFull(
 export class ReopeningMetadataStore implements MetadataStore {
   readonly #open: StoreOpening['open']
   readonly #dirExists: () => boolean
+  /** The lock that lets one change, reopening or `withLog` run at a time. */
   readonly #changing = new Semaphore()
   #store: FallibleStore | undefined
   #displaced: DisplacedSegments | undefined
+  /** The image that is served while there is no `#store`. */
   #image: MetadataImage
   #isClosed = false
 
@@ -215,6 +217,8 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#store?.isOpen === true) return this.#store
     if (!this.#dirExists())
       throw new StorageIoError('the directory of the metadata log is gone or was replaced')
+    // Clean up after the failed store. Its moved segments must be back before its failed batch can
+    // be cut off, and the batch must be gone before the log is read again.
     if (this.#store !== undefined) {
       this.#displaced ??= this.#store.displaced
       yield* this.#displaced?.ensureRestored() ?? []

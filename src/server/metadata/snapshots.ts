@@ -78,6 +78,7 @@ export class MetadataSnapshots {
   async #take(): Promise<void> {
     const { store, bytesBetween, finishDeletions } = this.#options
     if (store.log === undefined || !isDue(store.log, bytesBetween)) return
+    // Roll the log first, because a snapshot must end at a segment's base offset.
     let offset: bigint | undefined
     await this.#withLog(function* (log) {
       log.ensureInPlace()
@@ -90,6 +91,7 @@ export class MetadataSnapshots {
     await this.#write(offset)
     await this.#withLog(function* (log) {
       log.ensureInPlace()
+      // The log is kept from the oldest remaining snapshot on, in case the newest is damaged.
       const oldest = snapshotsIn(diskFileSystem, log.dir).at(-KEPT_SNAPSHOTS)
       if (oldest !== undefined) log.incrementLogStartOffset(oldest.offset)
       while ((yield* log.deleteOldSegmentsInSteps(1)) > 0) yield

@@ -142,6 +142,8 @@ function upToFirstHead(socket: Socket): Duplex {
     write: (chunk: Buffer, _, done) => socket.write(chunk, done),
     final: (done) => socket.end(done),
   })
+  // The text received so far. It becomes undefined once the head is passed on, and later bytes are
+  // dropped.
   let received: string | undefined = ''
   socket.on('data', (chunk: Buffer) => {
     if (socket.bytesRead > MAX_REQUEST_BYTES) socket.destroy()

@@ -104,6 +104,8 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? encode(spec, settled, context, correlationId)
           : schedule.runLater(() => encode(spec, settled, context, correlationId)),
       )
+      // If the response can be very long, the lane starts no other request until this one is
+      // encoded.
       return cost.mayListMuch === true ? answer.finally(schedule.lane.pause()) : answer
     },
   }
@@ -123,6 +125,8 @@ function encode<Request, Response>(
   const header = { apiVersion, correlationId }
   const written = writeResponseInSteps(spec.response, header, reply, ENCODING)
   const thenClose = spec.endsConnection?.(reply) === true
+  // A short response is already a finished frame. For a long one, `written` is a generator that has
+  // yet to run.
   if ('totalBytes' in written) return answerOf(written, thenClose)
   // Retention, compaction or the deletion of a topic may close a file between two steps.
   const release = pinResponseFiles(spec.filesOf?.(reply) ?? [])

@@ -101,6 +101,8 @@ export class FrameAssembler {
     const joined = this.#joined
     const keys = joined === undefined ? [] : [this.apiKey]
     const end = this.#bytes - (joined === undefined ? 0 : SIZE_BYTES + joined.filled)
+    // Walk from size to size in the chunks, beginning after the bytes that the joined frame still
+    // lacks.
     for (let at = joined === undefined ? 0 : joined.size - joined.filled; at < end;) {
       keys.push(this.#uint16(at + SIZE_BYTES))
       at += SIZE_BYTES + this.#uint16(at) * 0x10000 + this.#uint16(at + 2)
@@ -138,6 +140,7 @@ export class FrameAssembler {
     }
     const joined = this.#joined
     const { size, frame } = joined
+    // The first buffer of a very large frame is full, so the frame now gets its whole size.
     if (frame.length < size && this.#bytes - SIZE_BYTES >= frame.length) {
       joined.frame = Buffer.allocUnsafe(size)
       frame.copy(joined.frame, 0, 0, joined.filled)
@@ -184,6 +187,7 @@ export class FrameAssembler {
       this.#bytes -= SIZE_BYTES + size
       return (this.#lastMemory = joined.frame)
     }
+    // Skip the size. `#copy` does it if the size reaches the end of the first chunk.
     if (this.#start + SIZE_BYTES < (this.#chunks[0]?.length ?? 0)) this.#start += SIZE_BYTES
     else this.#copy(skippedSize)
     this.#bytes -= SIZE_BYTES
@@ -275,6 +279,8 @@ export class FrameAssembler {
    */
   #finishChunk(chunk: Buffer): void {
     if (this.#framesInUse === 'none') recycle(chunk)
+    // If earlier frames may be in use too, the chunk is never recycled, and is left to the garbage
+    // collector.
     else if (this.#framesInUse === 'last') this.#lastMemory = chunk
     this.#framesInUse = 'none'
     this.#start = 0

@@ -90,6 +90,7 @@ export class Listener {
   readonly #sweeper: NodeJS.Timeout
   readonly #responses: ResponseBudget
   #nextId = 1
+  /** The time, as `performance.now()`, when a refused connection was last reported. */
   #notedMs = -Infinity
   #address: Endpoint | undefined
 
@@ -202,6 +203,10 @@ export class Listener {
     this.#options.onListenerFailure?.(new Error(message))
   }
 
+  /**
+   * Counts a socket against the connection limits for the time of its TLS handshake. Returns false
+   * if a limit has closed it.
+   */
   #admitsHandshake(socket: Socket): boolean {
     const release = this.#admit(socket)
     if (release === undefined) return false
@@ -243,6 +248,10 @@ export class Listener {
     connection.socket.once('close', () => connection.whenUnused(forget))
   }
 
+  /**
+   * Returns how many bytes a connection may read ahead, if it gets `shares` equal parts of the
+   * total.
+   */
   readonly #readAheadBytes = (shares = 1): number => {
     const share = Math.floor(
       (shares * READ_AHEAD_BYTES) / (this.#connections.size + this.#handshaking.size + 1),
@@ -250,6 +259,10 @@ export class Listener {
     return Math.min(READ_CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
   }
 
+  /**
+   * Checks the timeouts of the connections, a few at a time, and then disconnects stalled readers
+   * if responses take too much memory.
+   */
   #sweep(connections = [...this.#connections]): void {
     const now = performance.now()
     for (const connection of connections.splice(-SWEPT_AT_ONCE)) {

@@ -29,6 +29,7 @@ export function* partitionsWithoutRepetitions<
     const key = `${topic.name} ${topic.topicId ?? ''}`
     const seen = byTopic.get(key) ?? new Set<number>()
     byTopic.set(key, seen)
+    // Adds the index to the set, and tells from the set's growth whether it was new.
     const isNew = (index: number): boolean => seen.size < seen.add(int32Key(index)).size
     return { ...topic, partitionIndexes: topic.partitionIndexes.filter(isNew) }
   })

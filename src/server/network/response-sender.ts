@@ -61,10 +61,13 @@ export class ResponseSender {
   readonly #owner: Owner
   readonly #options: ResponseSenderOptions
   readonly #pace = new ResponsePace()
+  /** The response that is counted against the budget, if any. */
   #unsent: UnsentResponse | undefined
   readonly #isEncrypted: boolean
   #isCorked = false
+  /** The bytes that the socket had sent at the last call of {@link hasProgressed}. */
   #sentBytes = 0
+  /** Whether a piece of a long response was sent since that call. */
   #hasSentPiece = false
 
   constructor(owner: Owner, options: ResponseSenderOptions) {

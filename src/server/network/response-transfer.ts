@@ -68,6 +68,7 @@ export function writeBytes(
   waiter: { readonly signal: AbortSignal },
 ): Promise<unknown> | undefined {
   const queued = socket.writableLength === 0 ? 1 : (queuedResponses.get(socket) ?? 0) + 1
+  // Too many responses are queued, so the connection waits until the socket has written this one.
   if (queued >= MAX_QUEUED_RESPONSES)
     return writeAndWait(socket, Buffer.concat(parts), waiter.signal)
   let taken = true
@@ -189,6 +190,7 @@ export async function transferParts(
   try {
     const rest = new UnsentParts(parts)
     for (let left = bytes; left > 0;) {
+      // Wait for a turn if the time slice is over. For the first piece, that was decided above.
       if (left < bytes ? !LANES.sending.canContinue() : waits)
         await new Promise<void>((goOn) => LANES.sending.defer(goOn))
       signal.throwIfAborted()
@@ -218,6 +220,7 @@ async function sendPiece(
   let parts = rest.peek(maxBytes)
   const files = filesOf(parts)
   const areLong = files.length > 0 && lengthOf(parts) >= files.length * SENDFILE_RANGE_BYTES
+  // The first choice is `sendfile`, which needs a descriptor for each file and one for the socket.
   if (areLong && files.length < freeDescriptors) {
     const releases: ((() => void) | undefined)[] = []
     freeDescriptors -= files.length + 1
@@ -229,9 +232,11 @@ async function sendPiece(
       for (const release of releases) release?.()
     }
   }
+  // The second choice is a copy in one of the reused buffers.
   if (maxBytes > MAX_WHOLE_RESPONSE_BYTES) parts = rest.peek(MAX_WHOLE_RESPONSE_BYTES)
   let written: Promise<unknown> | undefined = writeWhole(socket, parts, lengthOf(parts))
   if (written === undefined) {
+    // No such buffer is free, so copy as much as this response's share of the memory allows.
     const share = Math.max(SMALLEST_COPY_BYTES, Math.floor(COPIED_BYTES / senders))
     parts = rest.peek(Math.min(FIRST_PIECE_BYTES, maxBytes, share))
     const copy = Buffer.allocUnsafe(lengthOf(parts))

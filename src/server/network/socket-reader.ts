@@ -27,6 +27,10 @@ interface Handle {
   readStop(): number
 }
 
+/**
+ * Stops and restarts the reads of all sockets, through their `suspend` and `release`. See
+ * `ReadThrottle`.
+ */
 const throttle = new ReadThrottle()
 
 /** All sockets read their chunks into this buffer, from which they are copied at once. */
@@ -63,6 +67,7 @@ export function readSocket(accepted: Socket, receiver: SocketReceiver): Socket {
       return true
     },
   }
+  // Detach the handle from the accepted socket, so that only the new socket owns it.
   inner._handle = null
   const options: object = { handle, onread, allowHalfOpen: true }
   const socket = new ClientSocket(options)

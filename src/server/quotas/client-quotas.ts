@@ -98,6 +98,7 @@ export class ClientQuotaManager {
     const rate = this.#rateOf(limit)
     rate.record(value, now)
     const excessMs = rate.excessMs(limit.bound, now)
+    // A response that exceeds the limit is not sent, so its bytes are taken back.
     if (excessMs > 0 && !keepsExcess) rate.record(-value, now)
     return this.#mute(client, excessMs)
   }

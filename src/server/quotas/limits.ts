@@ -51,6 +51,8 @@ export class QuotaLimits {
    * core/server/ClientQuotaManager.scala, DefaultQuotaCallback
    */
   of({ user, clientId }: QuotaClient): QuotaLimit | undefined {
+    // For the user and then for the client id, try the name itself, the default (null) and an
+    // entity without that part (undefined).
     const clients: readonly Name[] = clientId === '' ? [undefined] : [clientId, null, undefined]
     for (const userName of [user, null, undefined]) {
       for (const clientName of clients) {

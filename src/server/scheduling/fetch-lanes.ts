@@ -54,6 +54,8 @@ export function waitLanesOf(
   })
   const lanes = fetch.parts.length > FEW_ELEMENTS ? LANES.largeFetch : LANES.fetch
   const isConsumer = fetch.follower === undefined
+  // A consumer with `fetch.min.bytes` above 1 may be checked after many appends before it
+  // completes, so all its checks run in the `sizes` lane.
   const wantsMore = isConsumer && fetch.minBytes > 1
   const retries: Pick<Lane, 'run'> = wantsMore
     ? { run: (work) => lanes.sizes.runFairly(work) }

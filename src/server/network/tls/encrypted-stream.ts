@@ -79,7 +79,7 @@ export class EncryptedStream extends Duplex {
   /** The bytes that were read and not yet passed to TLS. */
   #rest: Buffer = NOTHING
   readonly #cutter = new PieceCutter()
-  /** The piece at the start of `#rest`, while it waits for its turn. */
+  /** The piece at the start of `#undecryptedBytes`, while it waits for its turn. */
   #piece: TlsPiece | undefined
   /**
    * - `greeting`: the ClientHello is still arriving.
@@ -89,10 +89,16 @@ export class EncryptedStream extends Duplex {
    */
   #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
   #handshakeBytes = 0
+  /**
+   * The lane for ordinary pieces after the handshake, which each read chooses by its size and the
+   * silence before it.
+   */
   #lane: Lane = LANES.handshakes
   /** The time of the last read after the handshake. */
   #readAtMs = -Infinity
+  /** Whether `#piece` is queued in a lane. */
   #isWaiting = false
+  /** Whether the client has closed its side. */
   #hasEnded = false
   /** Checks the sizes of the client's hellos; undefined once the server has accepted one. */
   #hellos: HelloSizes | undefined = new HelloSizes()
@@ -246,6 +252,8 @@ export class EncryptedStream extends Duplex {
         })
       }
     }
+    // The socket is read only when all received bytes have been passed on. Only then does the
+    // client's close take effect: it aborts a handshake, and otherwise ends the stream.
     if (this.#rest.length > 0) this.#socket.pause()
     else if (this.#hasEnded && this.#tlsSocket === undefined) this.destroy()
     else if (this.#hasEnded) this.push(null)
@@ -255,6 +263,8 @@ export class EncryptedStream extends Duplex {
   #laneOf({ bytes, records, hasControl }: TlsPiece): Lane {
     if (records > FEW_RECORDS) return LANES.denseDecryptions
     if (this.#tlsSocket !== undefined) return hasControl ? LANES.denseDecryptions : this.#lane
+    // During the handshake, a short piece that begins no record stays out of the lane of
+    // handshakes.
     return records === 0 && bytes < MIN_COUNTED_BYTES ? LANES.hellos : LANES.handshakes
   }
 

@@ -55,6 +55,7 @@ export class Handshakes {
    * queue, which would also keep clients that have left and count against no limit.
    */
   readonly #waiting = new Set<EncryptedStream>()
+  /** The clients whose handshake is in progress, oldest first. */
   readonly #begun = new Set<EncryptedStream>()
   readonly #maxBegun: number
   readonly #beginNext = (): void => {

@@ -23,6 +23,7 @@ const RETRY = { bytes: Buffer.from('cf21ad74e59a6111', 'hex'), at: 11 }
  * again at each read.
  */
 const MAX_HELLO_RECORDS = 64
+/** The content types of TLS records: change_cipher_spec, alert, handshake and application_data. */
 const RECORD_TYPES: readonly (number | undefined)[] = [20, 21, HANDSHAKE_RECORD, 23]
 
 /** The position of the session id in a hello's body, after the version and the random bytes. */
@@ -77,8 +78,14 @@ export class HelloSizes {
    * ends.
    */
   keptBytes = 0
+  /** The bytes of the record header that is being read. */
   readonly #record: number[] = []
+  /** The bytes of the handshake message header that is being read. */
   readonly #message: number[] = []
+  /**
+   * The body of the current handshake message, of which `#filled` bytes have arrived. It is
+   * undefined between messages.
+   */
   #body: Buffer | undefined
   #filled = 0
   #recordLeft = 0
@@ -89,6 +96,8 @@ export class HelloSizes {
     for (const byte of bytes) {
       if (this.#recordLeft === 0) {
         if (this.#record.push(byte) < RECORD_HEADER_BYTES) continue
+        // A record's header has the type, two bytes of version and two of length. `byte` is the
+        // length's low byte.
         const [type, , , high = 0] = this.#record.splice(0)
         this.#isHandshake = type === HANDSHAKE_RECORD
         this.#recordLeft = (high << 8) | byte
