@@ -123,6 +123,8 @@ export function simulate(simulation: Simulation): SimulatedStep[] {
           lost: without(last.get(memberId) ?? NOTHING_ASSIGNED, assigned),
         })),
         moved: movedBetween(last, next),
+        // In an eager rebalance all members stop reading. Otherwise a partition pauses only if it
+        // was assigned before the change and does not stay with its member in this round.
         paused: isEager ? sizeOf(last) : sizeOf(before) - countKept(last, next, before),
       })
       last = next

@@ -218,6 +218,7 @@ function placementOf(found: PartitionReplicas, { layout, nodes }: ClusterPaths):
   return { assigned, missing: absent.filter(isNamed), unnamed: absent.filter((id) => !isNamed(id)) }
 }
 
+/** Compares the replicas of one partition, and yields the number of bytes read so far. */
 function* statesOf(
   found: PartitionReplicas,
   cluster: ClusterPaths,
@@ -241,6 +242,8 @@ function* statesOf(
       lastEpoch,
     } = replica
     return {
+      // Each spread overrides the one before it. A directory without a log stays `missing`. One
+      // with a log is `other-topic` unless it was compared, and so has a verdict.
       ...missingReplica(broker, losses.everything),
       path: path.displayPath,
       isBest: replica === best && path.hasLog,
@@ -253,6 +256,7 @@ function* statesOf(
     }
   })
   const replicas = [...present, ...missing.map((id) => missingReplica(id, losses.everything))]
+  // The offsets that the best replica should have beyond its log end are unreadable too.
   const cutOff = best === undefined ? 0n : best.expectedEndOffset - best.logEndOffset
   const unreadableOffsets = losses.unreadableOffsets + cutOff
   const same = unreadableOffsets === 0n && replicas.every(({ state }) => state === 'complete')

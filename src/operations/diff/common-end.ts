@@ -53,6 +53,7 @@ export function findCommonEnd(
     try {
       follower = new ReplicaLog(replicas.follower, leader.startOffset)
       const found = compare({ follower, leader }, replicas.follower.logEndOffset)
+      // The search also ends when it has reached the start of either log.
       if (found.commonEndOffset !== undefined || follower.startOffset > near - distance)
         return found
     } finally {
@@ -91,6 +92,10 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
 /**
  * Decides whether the leader has the follower's current batch. Records are decoded only if the
  * bytes differ, as they do after one replica was compacted or had records erased.
+ *
+ * Returns `common` if the leader has it, and a {@link DivergenceReason} if it is known not to.
+ * Returns `damaged` if damage in the leader's log hides the answer, and `unknown` if the batch
+ * proves nothing, as when the leader has compacted its records away.
  */
 function judgeBatch(
   { follower, leader }: Logs,

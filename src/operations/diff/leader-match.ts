@@ -50,6 +50,7 @@ export interface LeaderMatch {
   readonly laterStart: bigint | undefined
 }
 
+/** One of the two replicas, with the entries of its leader epoch checkpoint. */
 interface Side extends MeasuredReplica {
   readonly displayPath: string
   readonly epochs: readonly EpochEntry[]
@@ -99,12 +100,15 @@ function match(follower: Side, leader: Side): LeaderMatch {
   const byEpochs = offsetByEpochs(follower, leader)
   const found = findCommonEnd({ follower, leader }, lowest(byEpochs, leader.logEndOffset))
   const { commonEndOffset, divergent, damage } = found
+  // Different names alone prove nothing, but they do if the logs also share no batch.
   if (commonEndOffset === undefined && mismatch !== undefined)
     throw otherPartitionError(
       follower,
       leader,
       `${mismatch.text}, and they have no batch in common`,
     )
+  // One leader writes each epoch, so logs that differ within an epoch and share no batch are taken
+  // for different partitions.
   if (commonEndOffset === undefined && divergent?.reason === 'other-records') {
     const text = `it has other records in the same leader epoch from offset ${divergent.offset} on, and no batch in common`
     throw otherPartitionError(follower, leader, text)
@@ -123,6 +127,9 @@ function match(follower: Side, leader: Side): LeaderMatch {
   }
 }
 
+/**
+ * Returns the offset to which the follower would truncate if only the leader epochs were compared.
+ */
 function offsetByEpochs(follower: Side, leader: Side): bigint {
   // The checkpoint of a damaged log still says where the epochs of the lost records began.
   const isWhole = leader.end === 'clean' && leader.expectedEndOffset === leader.logEndOffset

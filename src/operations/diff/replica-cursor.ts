@@ -62,6 +62,8 @@ export class ReplicaCursor {
           this.batch = event.batch
           this.place = { file: event.segment, position: event.position }
           return
+        // The message is kept for the `skipped` event that follows, which says how many bytes are
+        // damaged.
         case 'damage':
           ;({ message } = event.error)
           break

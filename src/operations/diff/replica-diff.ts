@@ -133,7 +133,12 @@ class Comparison {
    * because that one begins earlier.
    */
   #sharedFrom: bigint | undefined
+  /** The last offset up to which the replicas agree, and the leader epoch there. */
   #common: { readonly offset: bigint; readonly epoch: number } | undefined
+  /**
+   * Whether the replicas have differed at or after `#sharedFrom`. Equal batches after that no
+   * longer raise `#common`.
+   */
   #differs = false
   #first: FirstDifference | null = null
 
@@ -160,6 +165,7 @@ class Comparison {
     if (place !== undefined)
       this.#first ??= { ...place, offset, a: a?.place ?? null, b: b?.place ?? null }
     if (lastOffset >= sharedFrom) this.#differs = true
+    // A batch may take part in several steps, so it is counted only in the one in which it ends.
     if (batchA?.lastOffset === lastOffset) this.#onlyA.add(batchA)
     if (batchB?.lastOffset === lastOffset) this.#onlyB.add(batchB)
   }

@@ -57,13 +57,19 @@ export class ReplicaLog extends ReplicaCursor {
    * epoch is corrected.
    */
   epoch = NO_PARTITION_LEADER_EPOCH
+  /**
+   * Decides whether absent offsets are lost, or were removed on purpose. Its answer is the `fate`
+   * of a range.
+   */
   readonly #missing: MissingOffsets
   /**
    * The offsets that are lost before the first segment. They are reported when the cursor reaches
    * the first batch.
    */
   #lostStart: MissingRange | undefined
+  /** The leader epoch of the last batch of the whole log. */
   readonly #lastEpoch: number
+  /** The base offset of the last segment. */
   readonly #lastSegment: bigint
   readonly #epochs: readonly EpochEntry[]
   readonly #headerCheck: HeaderCheck
@@ -90,6 +96,8 @@ export class ReplicaLog extends ReplicaCursor {
     { path: partition, lastEpoch }: Pick<RankedReplica, 'path' | 'lastEpoch'>,
     from = 0n,
   ) {
+    // The callback writes into a separate object, because `this` cannot be used before `super` has
+    // returned.
     const skipped: { damage?: DamagedReplicaBytes | undefined } = {}
     super(partition, (damage) => (skipped.damage ??= damage), from)
     const { dir } = partition
@@ -101,6 +109,8 @@ export class ReplicaLog extends ReplicaCursor {
     const start = this.#missing.atStart()
     this.#lostStart = start?.fate === 'lost' && start.to > from ? start : undefined
     this.#lastEpoch = lastEpoch
+    // Offsets that are lost before the first segment count as part of the log, so that they appear
+    // as damage and not as removed by retention.
     this.startOffset = highest(
       from,
       this.#lostStart?.from ?? highest(firstSegment, this.logStartOffset),
@@ -124,6 +134,10 @@ export class ReplicaLog extends ReplicaCursor {
     if (batch !== undefined && place !== undefined) this.#checkEpoch(batch, place)
   }
 
+  /**
+   * Reports the damaged bytes or lost offsets between the previous batch and the current one, or at
+   * the end of the log.
+   */
   #checkGap(): void {
     const { damage } = this.#skipped
     this.#skipped.damage = undefined
@@ -135,6 +149,7 @@ export class ReplicaLog extends ReplicaCursor {
     if (this.batch === undefined && this.#gap === undefined) this.#checkEnd()
   }
 
+  /** Reports the offsets that are lost after the last batch, if there are any. */
   #checkEnd(): void {
     const end = this.#missing.atEnd(highest(this.#nextOffset, this.#lastSegment))
     if (end?.fate !== 'lost') return
@@ -165,6 +180,10 @@ export class ReplicaLog extends ReplicaCursor {
     return this.batch?.baseOffset ?? this.#lastSegment
   }
 
+  /**
+   * Asks what became of the offsets between the previous batch and the start of the current
+   * segment. `isInReplica` says that another replica has records there.
+   */
   #judgeGap(isInReplica: boolean): MissingRange | undefined {
     const to = this.batch === undefined ? this.#lastSegment : this.#segment.baseOffset
     return this.#missing.between({ from: this.#nextOffset, to }, isInReplica)
@@ -174,6 +193,7 @@ export class ReplicaLog extends ReplicaCursor {
     if (range?.fate === 'lost') this.#reportGap(absenceReasonOf(range))
   }
 
+  /** Records all offsets between the previous batch and the current one as unreadable. */
   #reportGap(message: string, place: ReplicaPosition | null = null): void {
     const [firstOffset, end] = [this.#nextOffset, this.#gapEnd]
     if (end > firstOffset) this.unreadableOffsets += end - firstOffset
@@ -209,6 +229,8 @@ export class ReplicaLog extends ReplicaCursor {
   contradicts(offset: bigint, epoch: number): boolean {
     if (epoch === NO_PARTITION_LEADER_EPOCH || this.epoch === NO_PARTITION_LEADER_EPOCH)
       return false
+    // Epochs never decrease along a log, so the record's epoch must lie between those of the
+    // batches around it.
     if (epoch < this.#previousEpoch) return true
     if (this.batch !== undefined && epoch > this.epoch) return true
     // After compaction or damage, only the checkpoint still shows where an epoch began.
@@ -225,13 +247,17 @@ export class ReplicaLog extends ReplicaCursor {
   explainAbsence(offset: bigint): ReplicaAbsence {
     if (offset < this.startOffset) return 'removed'
     const isInGap = offset < this.#gapEnd
+    // The offset is past the last batch. The log is only behind, unless its end is damaged or lost.
     if (!isInGap && this.batch === undefined)
       return this.#gap?.lastOffset === null || offset < this.#lostEndOffset ? 'damaged' : 'behind'
+    // The gap looked harmless by itself, but another replica has records in it, so it is judged
+    // once more.
     if (isInGap && this.#gap === undefined && !this.#isJudgedByReplica) {
       this.#isJudgedByReplica = true
       this.#reportLoss(this.#judgeGap(true))
     }
     if (isInGap && this.#gap !== undefined) return 'damaged'
+    // The offset is neither damaged nor lost, so a rewrite of the segment has removed it.
     return this.#missing.isCompacted ? 'removed' : 'incomplete'
   }
 

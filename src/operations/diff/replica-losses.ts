@@ -95,6 +95,7 @@ export function* replicaLosses(
   return comparison.result()
 }
 
+/** Compares the current batches of all replicas at each step of the walk, and keeps the totals. */
 class Comparison {
   readonly #replicas: readonly ComparedReplica[]
   readonly #best: ComparedReplica | undefined
@@ -128,6 +129,8 @@ class Comparison {
     if (first?.batch === undefined) return undefined
     const { batch, epoch } = first
     const firstOffset = batch.baseOffset
+    // No part of the batch may have been counted in an earlier step, no log may start inside it,
+    // and all holders must have the same bytes.
     const isWhole =
       firstOffset >= this.#nextOffset &&
       this.#replicas.every(
@@ -156,12 +159,15 @@ class Comparison {
     for (const shared of versions) {
       const others = this.#replicas.filter((each) => !shared.holders.includes(each))
       const opposed = others.filter((each) => each.contradicts(shared, versions))
+      // Records count as diverged if the best replica contradicts them.
       const isDiverged = opposed.some((each) => each === this.#best)
       this.#everything.add(shared, isDiverged)
       for (const replica of others) {
         if (opposed.includes(replica)) replica.divergeFrom(shared, isDiverged)
         else replica.countMissing(shared, isDiverged)
       }
+      // A replica that has the only version lacks nothing here, so its current range of lost
+      // offsets ends.
       if (versions.length === 1) for (const { lost } of shared.holders) lost.runs.end()
     }
   }
@@ -219,6 +225,9 @@ class ComparedReplica {
   /** The replicas from which this one's damage could be repaired. */
   readonly #sources = new Set<ComparedReplica>()
   #removedRecords = 0
+  /**
+   * The first reason, other than damage or divergence, why this replica was found to lack records.
+   */
   #shortfall: 'incomplete' | 'behind' | undefined
   /**
    * The number of this replica's unreadable offsets that another replica has, and the last of them.
@@ -232,6 +241,8 @@ class ComparedReplica {
 
   /**
    * Returns whether records that this replica lacks belong to a history that contradicts its own.
+   * They do if it has other records at the same offsets, if it has already diverged from all their
+   * holders, or if its leader epochs rule them out.
    */
   contradicts(
     { firstOffset, epoch, holders }: SharedRecords,
@@ -269,6 +280,10 @@ class ComparedReplica {
     else this.#shortfall ??= absence
   }
 
+  /**
+   * Notes that other replicas have records which are damaged in this one. The best of them becomes
+   * a source for a repair, unless one of them is a source already.
+   */
   #noteSource({ firstOffset, lastOffset, holders }: SharedRecords): void {
     // If an offset has several versions, only the first counts, which is that of the better
     // replica.

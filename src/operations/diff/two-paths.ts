@@ -82,6 +82,7 @@ export async function diffOf(
   const partitions: PartitionDiff[] = []
   const failures: LogDirDiff['failures'][number][] = []
   const both = pairs.filter((pair) => pair.a !== undefined && pair.b !== undefined)
+  // The files of both sides are pinned, so that retention cannot delete them during the comparison.
   const pinnedA = PinnedTopics.of(both.flatMap((pair) => pair.a ?? []))
   const pinnedB = PinnedTopics.of(both.flatMap((pair) => pair.b ?? []))
   let done = 0
@@ -104,6 +105,8 @@ export async function diffOf(
         partitions.push({ partition, ...diff })
       } catch (error) {
         if (!areLogDirs) throw error
+        // A failure of one partition does not stop the others. One that was deleted meanwhile is
+        // reported for the side that lost it.
         if (!(error instanceof PartitionDeletedError)) failures.push({ partition, error })
         else if (error.file === pair.a.displayPath)
           pinnedA.reportDeleted(pair.a, error, source.omissions)

@@ -48,6 +48,7 @@ export function commitOffsets(
   level: number | undefined,
   options: CommitOptions,
 ): readonly string[] {
+  // `emptied` is the record that resets the time since which a group is empty.
   const emptied = new Map(groups.map((group) => [group.groupId, group.emptied]))
   const settingsOf = topicSettings(diskFileSystem)
   const appends = Array.from(byHome, ([home, offsets]): Append => {
@@ -77,6 +78,7 @@ export function commitOffsets(
       consentHint: consentHintOfRecover,
       ...opening,
     }
+    // Every log is checked here, in a dry run too, so that a refusal comes before the first write.
     PartitionWriter.ensureOpens(home.dir, writerOptions)
     return { home, writerOptions, batches, notes }
   })

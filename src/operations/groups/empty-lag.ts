@@ -44,10 +44,14 @@ export function findEmptyLagReason(
       const { batch } = event
       if (batch.isControl) {
         const isAbort = markerOutcomeOf(walk.whole(batch)) === 'abort'
+        // A commit marker after records of its producer means that there are committed records to
+        // read.
         if (undecided.delete(batch.producerId) && !isAbort) return null
       } else if (batch.count !== 0) {
         if (!batch.isTransactional) return null
         undecided.add(batch.producerId)
+        // The flag is used only if all these records turn out to be aborted, because every other
+        // case returns null.
         hasAborted = true
       }
     }

@@ -131,6 +131,7 @@ export interface NodeGroups {
   readonly unreadable: number
   /** The reasons why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
+  /** Looks up the offsets that are missing at the end of a log, which would make its lag wrong. */
   readonly ends: Pick<LogEnds, 'absenceAt'>
 }
 
@@ -317,6 +318,11 @@ class LogEnds {
   readonly #partitions: ReadonlyMap<string, PartitionPath>
   readonly #errors: KafkatsError[]
   readonly #offsetsAt: OffsetsLookup
+  /**
+   * Inspects a log once. `sound` holds what was learned if its end is intact, `absence` the offsets
+   * that are missing at its end, and `lastPlainOffset` the offset of a record outside any
+   * transaction.
+   */
   readonly #endOf = memoized((path: PartitionPath) => {
     const { result, damage, sound, absence } =
       this.#tryOn(
@@ -370,7 +376,9 @@ class LogEnds {
     const path = this.#partitions.get(`${topic}-${partition}`)
     if (path === undefined || from >= to) return null
     const plain = this.#endOf(path).lastPlainOffset
+    // The range is known to hold a record outside any transaction, so it need not be read.
     if (plain !== undefined && from <= plain && plain < to) return null
+    // A part of the range is only in remote storage, and may hold records there.
     if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
     return this.#tryOn(path, (listed) => findEmptyLagReason(listed, range)) ?? null
@@ -509,6 +517,8 @@ function readableTo({ highWatermark, logEndOffset }: PartitionOffsets, committed
 function isExpired(committed: CommittedOffset, group: ReplayedGroup, now: bigint): boolean {
   if (group.members.length > 0) return false
   if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
+  // The offsets of a classic group that has had members expire from the time at which it became
+  // empty, and all others from their commit.
   const isEmptied = group.protocolType !== null && group.stateTimestamp !== -1n
   const since = isEmptied ? group.stateTimestamp : committed.commitTimestamp
   return now - since >= OFFSETS_RETENTION_MS

@@ -25,9 +25,12 @@ export function openTransactionText(
   coordinator: CoordinatorView | undefined,
   when: string,
 ): string | undefined {
+  // `own` is the outcome that the repair knows for the transaction, or null if it knows none.
   if (own === null && coordinator?.isHanging === false) return undefined
   const append = markerCommand(displayPath, producerId, producerEpoch)
   const stop = `read_committed consumers cannot pass offset ${firstOffset}`
+  // Nothing here shows how the transaction ended, so only the running cluster can tell whether it
+  // hangs.
   if (own === null && coordinator === undefined) {
     return `the transaction of producer ${producerId} is open and may have lost its marker, so ${stop}; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records`
   }

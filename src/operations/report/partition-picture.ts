@@ -78,6 +78,7 @@ export interface PartitionPicture {
   readonly epochsLeftOut: number
   /** The transactions, or undefined if the log has none. */
   readonly transactions: TransactionSpans | undefined
+  /** The numbers of the partition's findings, by severity. */
   readonly found: SeverityCounts
   readonly damage: readonly DamageMark[]
   readonly samples: readonly SampleRecord[]
@@ -87,12 +88,13 @@ export interface PartitionPicture {
 /**
  * Builds a picture from a partition's indexes and batch headers. Yields the number of bytes read so
  * far.
- * @param options.maxBlocks the maximum number of segment blocks and of leader epochs
- * @param options.watched the sums that were collected during `verify`, which save reading the
- * headers again
- * @param options.plainEnd see {@link inspectOffsets}
- * @param options.findings the findings of `verify`. Those in the partition's log become damage
- * marks.
+ *  @param options.maxBlocks the maximum number of segment blocks and of leader epochs
+ *  @param options.watched the sums that were collected during `verify`, which save reading the
+ *  headers again
+ *  @param options.plainEnd the log end offset, if `verify` has found the log intact and without
+ *  transactions, for {@link inspectOffsets}
+ *  @param options.findings the findings of `verify`. Those in the partition's log become damage
+ *  marks.
  */
 export function* partitionPicture(
   fs: FileSystem,
@@ -148,6 +150,8 @@ export function* partitionPicture(
   }
   let transactions: TransactionSpans | undefined
   if (sums.hasTransactions) {
+    // If the sums come from `verify`, they have the transactions already. Otherwise the log is
+    // walked a second time for them.
     transactions = sums.spans(
       isWatched
         ? collectDataError(errors, () => sums.transactions.overview())

@@ -54,6 +54,7 @@ export interface Report {
   readonly info: PathInfo
   readonly madeAt: bigint
   readonly verified: VerifyTotals
+  /** The findings of `verify`. */
   readonly found: FindingSummary
   /**
    * The topics of a log directory. This and `groups` are undefined in the report on a single
@@ -136,6 +137,7 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)
   }
+  // The partitions are chosen a second time, because the findings are known now.
   const chosen = choosePartitionsToDraw(all, found)
   const partitions: PartitionPicture[] = []
   for (const partition of chosen) {
@@ -222,6 +224,7 @@ function choosePartitionsToDraw(
       const bytes = usedBytesOf(partition)
       return {
         partition,
+        // Partitions with findings rank first, and Kafka's internal topics last.
         rank: isWrong ? 2 : isKafkaInternalTopic(partition.topic) ? 0 : 1,
         bytes,
       }

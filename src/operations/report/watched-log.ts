@@ -30,6 +30,10 @@ export class WatchedLog implements PartitionWatcher {
     this.#logStartOffset = storedStartOf(partition) ?? 0n
   }
 
+  /**
+   * Begins the next segment. The first one also starts the count of records, because the log cannot
+   * start below its base offset.
+   */
   segment(baseOffset: bigint): void {
     this.#picture?.beginSegment(baseOffset)
     if (this.#count !== undefined) return

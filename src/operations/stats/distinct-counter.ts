@@ -74,6 +74,8 @@ export class DistinctCounter {
       if (rank === 0) empty++
     }
     const raw = (ALPHA * REGISTERS * REGISTERS) / sum
+    // HyperLogLog is biased for small counts, which are therefore estimated from the empty
+    // registers (linear counting).
     const isSmall = raw <= 2.5 * REGISTERS && empty > 0
     const count = isSmall ? REGISTERS * Math.log(REGISTERS / empty) : raw
     return { count: Math.round(count), approximate: true }
@@ -109,6 +111,7 @@ function updateRegister(registers: Uint8Array, hash: number): void {
   const index = hash % REGISTERS
   const rest = Math.floor(hash / REGISTERS)
   const high = Math.floor(rest / 0x80000000)
+  // `clz32` takes 32 bits, so the 39 are split into the 8 of `high` and the low 31.
   const rank = high !== 0 ? Math.clz32(high) - 24 + 1 : Math.clz32(rest % 0x80000000) - 1 + 8 + 1
   if (rank > (registers[index] ?? 0)) registers[index] = rank
 }

@@ -253,6 +253,7 @@ export class AccessControlList {
         ),
       )
     if (hasDenial(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
+    // The first element of each pair is the key of the entry's resource pattern.
     for (const [holderEntries, allowed] of entriesIn(lists)) {
       const { permissionType, resourceType, resourceName: name } = allowed
       if ((workInStep += 1 + Math.floor(name.length / CHARS_PER_ENTRY)) >= ENTRIES_PER_STEP) {

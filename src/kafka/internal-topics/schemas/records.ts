@@ -87,6 +87,7 @@ export function readChange(record: SchemasRecord): SchemasChange | undefined {
     return { type: 'SCHEMA', schema: { ...value, subject: qualified(value.subject) } }
   const { keytype: type, context } = key
   const subject = typeof key['subject'] === 'string' ? qualified(key['subject']) : ''
+  // A tombstone has no value, so its version comes from the key.
   const { version, highestIds, reset } = value ?? key
   if (type === 'CONFIG' || type === 'MODE') {
     const members = Object.entries(value ?? {}).filter(

@@ -24,7 +24,9 @@ export class SchemaState {
   readonly contexts = new Set([''])
   /** The highest id that each context has ever assigned. */
   readonly highestIds = new Map<string, number>()
+  /** The versions that were not deleted permanently, by subject and version number. */
   readonly #present = new Map<string, Map<number, StoredSchema>>()
+  /** The last record of each subject and version, which stays after a tombstone. */
   readonly #lastWritten = new Map<string, StoredSchema>()
   readonly #byId = new VersionIndex()
   readonly #byGuid = new VersionIndex()
@@ -60,6 +62,7 @@ export class SchemaState {
       case 'NOOP':
         for (const [context, id] of Object.entries(change.highestIds)) this.#noteId(context, id)
         break
+      // The record changes nothing that kafkats keeps.
       case undefined:
     }
   }
