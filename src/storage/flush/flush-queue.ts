@@ -1,4 +1,5 @@
 import { FairQueue } from '../../base/collections/queues.ts'
+// `setImmediate` is imported because a test that runs beside the broker may replace the global one.
 import { setImmediate } from '../../base/platform/timers.ts'
 
 /**

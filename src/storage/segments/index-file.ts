@@ -154,6 +154,7 @@ export abstract class IndexFile {
   /** The actual size of the file, which is less than `#length` after {@link reserve}. */
   #fileLength: number
   #entries: number
+  /** The number of bytes of entries that have been written to the file. */
   #writtenBytes: number
   #usedSlotsBound: number | undefined
   #tail: Window | undefined
@@ -278,6 +279,8 @@ export abstract class IndexFile {
   #windowOf(n: number, first: number, last: number): Window {
     const at = n * this.#entryBytes
     return (
+      // The sources are tried in this order: the tail, a cached page, a new page if pages are
+      // cached, the last window, and the file.
       holding(this.#tail, at) ??
       holding(this.#pages?.[(at / WINDOW_BYTES) | 0], at) ??
       this.#keepPage(at) ??
@@ -333,6 +336,7 @@ export abstract class IndexFile {
     // The buffer is small, and must not keep Node's shared pool alive.
     const bytes = zeroedBuffer(this.#entryBytes)
     this.#read(bytes, n * this.#entryBytes, this.#entryBytes)
+    // The slot is cached only if the search's range is still wide, as it is in the first steps.
     if (span * MAX_PROBES >= this.#entries) {
       // Once the index has grown, searches visit other slots than before, so a full cache is
       // dropped.

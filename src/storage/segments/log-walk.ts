@@ -265,6 +265,10 @@ export class LogWalk {
     return { kind: 'batch', batch: this.batch, position: this.#batchPosition }
   }
 
+  /**
+   * Moves the scanner past the batch at `position`. Returns undefined if that batch is intact, and
+   * otherwise the damage, which has then been skipped.
+   */
   #faultAt(position: number): DamagedBatch | UnreadableRange | undefined {
     if (this.hasGivenUp) return this.#giveUp(position)
     const scanner = this.#scanner
@@ -276,6 +280,7 @@ export class LogWalk {
       return this.#unreadable(position, { kind: 'size', error })
     }
     if (!isComplete) return this.#unreadable(position, undefined)
+    // This is the fast path for an intact v2 batch. Any other batch gets the full checks below.
     if (scanner.isRecordBatch && (this.#options.read === 'headers' || scanner.hasVerifiedCrc()))
       return undefined
     const { batch } = this
@@ -388,6 +393,7 @@ export class LogWalk {
     })
     this.#scanner.seek(found ?? end)
     const next = found !== undefined ? 'batch' : searchedTo < end ? 'unknown' : 'nothing'
+    // Only an incomplete batch, with no intact batch after it, can be a torn tail.
     const isTail = problem === undefined && next === 'nothing' && this.#isTorn(position)
     return {
       kind: 'unreadable',
@@ -407,6 +413,7 @@ export class LogWalk {
    */
   #isTorn(position: number): boolean {
     if (this.#options.isFollowed?.() === true || this.#holdsBatch(position, this.end)) return false
+    // A walk of headers has not verified the preceding batch, so its checksum is checked now.
     const isUnchecked = this.#options.read === 'headers' && this.#batchEnd === position
     return !isUnchecked || this.#holdsBatch(this.#batchPosition, position)
   }

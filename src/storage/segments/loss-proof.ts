@@ -110,6 +110,8 @@ export class LossProof {
    */
   findInGap(from: bigint, to: bigint, segment?: bigint): ProvenLoss | undefined {
     if (from >= to) return undefined
+    // The proof is an index: either that of the segment before the gap, which names an offset in
+    // it, or that of a segment in the gap whose `.log` is gone.
     const isOwn = segment !== undefined && this.#lastIndexedOffset(segment, to) >= from
     const indexed = isOwn
       ? segment
@@ -128,6 +130,8 @@ export class LossProof {
    */
   findLaterEnd(segment: bigint, end: GoodEnd, after: LogEvent | undefined): ProvenLoss | undefined {
     const { position, nextOffset } = end
+    // Find the last segment beyond the end that has only its indexes. One that begins exactly at
+    // the end may have been empty, so it counts only if its indexes name an offset.
     const lost = this.#lostSegments.findLast(
       (base) =>
         base >= nextOffset &&
@@ -138,6 +142,9 @@ export class LossProof {
     // After a crash an index may be ahead of its log, or left from before a truncation.
     const closedAt = (isDamaged ? this.#newestSnapshot : this.#closedAt) ?? 0n
     const wasClosedLater = closedAt > nextOffset
+    // Whether the last segment's indexes show that it continued. If unreadable bytes other than
+    // zeros follow, an entry must point beyond their start. Otherwise an entry must name a missing
+    // offset.
     const isIndexed = (): boolean =>
       after?.kind === 'unreadable' && after.next !== 'zeros'
         ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
@@ -189,6 +196,8 @@ export class LossProof {
     // this batch there.
     const mayBeNew =
       this.#closedAt === undefined || this.#isWrittenSinceClosing(segment, batch.maxTimestamp)
+    // Such a batch counts as damaged only if the time index has its timestamp at the expected
+    // offset.
     if (mayBeNew && !this.#hasTimeEntry(segment, batch.maxTimestamp, rightEnd - 1n)) return false
     // List the directory again, because that writer may have closed the log since the first
     // listing.

@@ -11,6 +11,27 @@
 /**
  * The evidence on which a verdict rests. sources/losses/absence.ts turns it into the reason that a
  * message gives.
+ *
+ * - `log-start`: the offsets lie below the local log start offset.
+ * - `compaction`: the log is compacted there.
+ * - `index`: an index names the offsets.
+ * - `epochs`: the leader epochs begin before the first segment, and tiered storage is ruled out.
+ * - `epochs-alone`: the leader epochs begin before the first segment, and nothing else confirms a
+ *   loss.
+ * - `policy`: the topic is not compacted.
+ * - `snapshot`: a producer snapshot shows that a segment began there.
+ * - `replica`: another replica has some of the offsets.
+ * - `gap`: nothing shows whether compaction has removed them.
+ * - `mark`: an earlier repair or copy has accepted the gap (see `GapFacts.emptySegment`).
+ * - `chosen`: the user has named single files, and the offsets may be in one that was left out.
+ * - `cleaning`: an unfinished pass of the cleaner may have removed them.
+ * - `conflict`: the topic is not compacted, but the files do not rule compaction out.
+ * - `closed`: the log had reached them when it was closed or flushed.
+ * - `cut-in-batch`: the log was closed after them, as it also is after a truncation inside a batch.
+ * - `high-watermark`: the checkpointed high watermark counts them as committed.
+ * - `directory`: the whole partition directory is gone.
+ *
+ * Only sources/losses gives `log-start`, `chosen` and `directory`.
  */
 export type Evidence =
   | 'log-start'
@@ -184,6 +205,8 @@ export function judgeGap(facts: GapFacts): LossVerdict {
   // A log that `adopt` has taken over may have been compacted before, without a trace in its new
   // log directory.
   const mayBeAdopted = isOnlyReplica && !wasLeader
+  // `erase` may explain a rewritten neighbour if there are no other gaps, and the topic is not
+  // compacted or another replica still has the offsets.
   const mayBeErased = otherGapCount === 0 && (policy === 'delete' || isInReplica)
   // The verdict where no rule proves a loss. Next to a rewritten segment, a gap is attributed to
   // the cleaner, unless a snapshot lies in it or `erase` may have done the rewriting.
@@ -193,20 +216,27 @@ export function judgeGap(facts: GapFacts): LossVerdict {
       : unknown(emptySegment === 'mark' ? 'mark' : policy === 'delete' ? 'conflict' : 'gap')
 
   if (facts.isIndexed) return lost('index')
+  // The cleaner has passed the whole gap.
   if (checkpoint === 'after') return removed('compaction')
   // Evidence that the log once had the offsets proves nothing if its own cleaner may have removed
   // them since.
   if (isNearRewritten && policy !== 'delete') return unproven
   if (facts.mayBeInPass) return unknown('cleaning')
+  // A segment began inside the gap, at the offset where the cleaner stopped, so the cleaner has not
+  // removed it.
   if (checkpoint === 'in' && emptySegment !== 'mark') return lost('snapshot')
   if (isInReplica) return lost('replica')
+  // A marked gap was accepted earlier. In an adopted log, a bare empty segment is no proof either.
   if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
+  // A snapshot that only lies at the start of the gap counts only for the only replica, because a
+  // follower may have stopped there.
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
   if (policy !== 'delete') return unproven
   // From here on, nothing shows that the topic is compacted. That rules out a cleaner only if its
   // checkpoint would have been kept.
   if (isNearRewritten)
     return isNamedLater && !mayBeAdopted && !facts.lacksCheckpointFile ? lost('policy') : unproven
+  // This log has had some of the offsets, or cannot have copied the gap from a leader.
   if (isNamedLater || wasLeader) return lost('policy')
   // A follower copies the gaps of its leader, but makes no empty segments of them. In an adopted
   // log, though, the empty segment may be a mark that has lost its time in a copy, and has got a
@@ -255,11 +285,15 @@ export interface EndFacts {
  */
 export function judgeEnd(facts: EndFacts): LossVerdict {
   const { checkpoints, hasLaterData, mayBeCutInBatch, hasLaterProducer } = facts
+  // A close at a later offset needs a second sign, because a truncation inside a batch leaves such
+  // files too.
   if (facts.wasClosedLater) {
     const isProven =
       hasLaterData || hasLaterProducer || (checkpoints === 'both' && !mayBeCutInBatch)
     return isProven ? lost('closed') : unknown('cut-in-batch')
   }
+  // No checkpoint lies beyond the end, so only the index of a lost segment proves a loss.
   if (checkpoints === 'none') return facts.hasLostSegment ? lost('index') : unknown('index')
+  // A checkpoint lies beyond the end, which proves a loss only together with later data.
   return (hasLaterData ? lost : unknown)(facts.isCommitted ? 'high-watermark' : 'closed')
 }

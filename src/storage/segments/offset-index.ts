@@ -89,6 +89,8 @@ export class OffsetIndex extends IndexFile {
     // Numbers compare faster than bigints. Rounding does no harm, because a value outside int32
     // compares the same way with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
+    // An unused slot reads as the base offset at position 0. The search treats it as above every
+    // target, and leaves out most such slots if the last slot is one.
     const isUntrimmed = mayBeUntrimmed && this.#lastOffset === this.baseOffset
     return this.lowerBound(
       (bytes, at) =>

@@ -256,6 +256,7 @@ export class Waypoints {
       if (++count % HEADERS_PER_STEP !== 0) return false
       const position = start + batch.sizeInBytes
       const at = this.#all.findLastIndex((each) => each.position < position) + 1
+      // A waypoint at the same position is replaced.
       this.#all.splice(at, Number(this.#all[at]?.position === position), { position, lastOffset })
       return true
     }

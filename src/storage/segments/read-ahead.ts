@@ -40,7 +40,9 @@ export class ReadAhead {
   readonly #maxReadBytes: number
   #hopCount = 0
   #nextProbeHop = FIRST_PROBE_HOP
+  /** The position up to which the file counts as cold. */
   #coldEnd = 0
+  /** The position at which the last read-ahead ended. */
   #readEnd = 0
   #readBytes = FIRST_READ_BYTES
 

@@ -99,6 +99,9 @@ export function* recoverSegment(
   const { start, leaderEpochs, beforeCut, verifiedLogs, unreadableEnd } = params
   const { size } = log
   const verifiedTo = verifiedLogs?.verifiedTo(logPath, size) ?? 0
+  // `known` gives the headers of batches that were verified before, which are not read again.
+  // `keep` caches the headers of this scan for a later recovery
+  // (storage/segments/verified-logs.ts).
   const { known, keep } = verifiedLogs?.walk(logPath, size, start) ?? {}
   let validBytes = start
   let lastIndexEntry = indexes.offset.lookup(indexes.offset.lastOffset).position
@@ -140,6 +143,8 @@ export function* recoverSegment(
       }
       validBytes += batch.sizeInBytes
       if (batch.magic >= 2) {
+        // As in Kafka, a batch with an unknown magic or with offsets that do not rise is kept. It
+        // is only noted, for the caller.
         const isDoubtful =
           batch.magic > 2 || (endOffset !== undefined && batch.baseOffset < endOffset)
         if (isDoubtful && verifiedLogs !== undefined) verifiedLogs.hasDoubtfulBatch = true
@@ -162,6 +167,7 @@ export function* recoverSegment(
     reason = error.message
   }
   verifiedLogs?.recordVerified(logPath, size, validBytes)
+  // An intact segment without producer ids need not be scanned by a later recovery.
   if (validBytes === size && !hasProducers) {
     verifiedLogs?.recordPlain(logPath, size, { latestEpoch: highestEpoch, endOffset })
   }

@@ -50,6 +50,8 @@ export function segmentLimit(
       for (const { log } of logs.values()) total += log.segments.length
     }
     return (
+      // A log with more than an equal share is stopped at the limit, and any other at the excess
+      // limit.
       total >= (segmentCount > maxSegments / logs.size ? maxSegments : maxSegments * MAX_EXCESS)
     )
   }

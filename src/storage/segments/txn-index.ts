@@ -339,11 +339,14 @@ export class TransactionIndex {
       const index = Math.floor(n / CHUNK_ENTRIES)
       const end = Math.min((index + 1) * CHUNK_ENTRIES, this.#entries)
       const chunk = end <= this.#summarizedCount ? this.#chunks[index] : undefined
+      // All transactions of this chunk begin after the range, so the chunk is not read.
       if (chunk !== undefined && chunk.leastFirstOffset >= upperBoundOffset) {
         if (chunk.greatestStableOffset >= upperBoundOffset) return { abortedTxns, isComplete: true }
         n = end
         continue
       }
+      // In a summarized chunk whose markers rise and that cannot end the search, only the
+      // transactions that began early enough are decoded.
       const isOrdered = chunk !== undefined && end <= this.#rising.count
       const found =
         isOrdered && chunk.greatestStableOffset < upperBoundOffset
@@ -397,6 +400,7 @@ export class TransactionIndex {
   #entryBefore(offset: bigint): number {
     const marker = zeroedBuffer(BigInt64Array.BYTES_PER_ELEMENT)
     const { count } = this.#rising
+    // If the summaries show an entry out of order, only the rising entries before it are searched.
     let [before, after] = [0, count < this.#summarizedCount ? count : this.#entries]
     while (after - before > CHUNK_ENTRIES) {
       const middle = (before + after) >> 1

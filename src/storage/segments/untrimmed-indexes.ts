@@ -41,6 +41,7 @@ export interface IndexedSegment {
 export function findUntrimmedEnd(segment: IndexedSegment): OffsetPosition | undefined {
   if (segment.size < MIN_SEGMENT_BYTES) return undefined
   const { offsetIndex: index, baseOffset, size } = segment
+  // The last slot of an untrimmed index is zeros, which read as the base offset.
   if (index.lastOffset !== baseOffset) return undefined
   const count = countWhile(index.usedSlotsBound, (n) => {
     const { position } = index.entry(n)
@@ -62,6 +63,7 @@ export function findUntrimmedTime(
   target: bigint,
 ): TimestampOffset | undefined {
   const { untrimmedEnd: end, timeIndex: index } = segment
+  // The last slot of an untrimmed time index is zeros, which read as the timestamp 0.
   if (end === undefined || index.lastEntry.timestamp !== 0n) return undefined
   const count = countWhile(index.usedSlotsBound, (n) => {
     const { timestamp, offset } = index.entry(n)

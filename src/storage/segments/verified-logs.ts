@@ -113,6 +113,7 @@ export class VerifiedLogs {
     const fresh = new CachedHeaders(start)
     this.#kept.set(keyOf(path, size), fresh)
     const known = this.#ahead?.(path, size) ?? NOTHING_KNOWN
+    // The cached headers must be consecutive, so caching ends with the first that is not added.
     let isOpen = true
     const keep = (header: Buffer, position: number): void => {
       if (!isOpen) return

@@ -230,6 +230,8 @@ async function sendfileParts(
       cause: end.cause,
     })
   }
+  // An outcome that is an object holds an errno. If sendfile was refused before any byte was sent,
+  // the caller can still copy.
   if (typeof end.outcome === 'object' && end.bytesSent === 0) {
     const code = getSystemErrorName(-end.outcome.errno)
     if (UNSUPPORTED_CODES.has(code)) return false
