@@ -51,6 +51,8 @@ export function rollBackSameCommand(
       !hasLiveWriter(fs, appendDir, undefined)
     )
       rollBackAndRemoveAppendDir(fs, appendDir, options)
+  // The loop above has also removed the directories that killed appends have left without a
+  // journal.
   removeIfEmpty(fs, join(dir, UNFINISHED_NAME))
   return own.length > 0
 }

@@ -113,6 +113,8 @@ function refuseBroker(
     case 'held':
       throw heldError(fs, logDir)
     case 'unknown':
+      // The file alone decides nothing, so the OS lock is tried. If that is not possible, and
+      // nothing else shows that no broker runs, one of the errors after this switch is thrown.
       switch (tryLock(fs, file, options.probe ?? SYSTEM)) {
         case 'acquired':
           return
@@ -166,6 +168,8 @@ function heldError(fs: FileSystem, logDir: string): PartitionLockedError {
     )
   }
   const isRunning = owner?.isBroker === false && isProcessRunning(owner)
+  // The file names a command or `openLog`. If it is unknown whether that process runs, a broker may
+  // hold the lock instead.
   if (owner !== undefined && isRunning !== false) {
     const writer =
       isRunning === true
@@ -209,6 +213,8 @@ export function holdLogDirLock(
   const path = join(logDir, LOG_DIR_LOCK_NAME)
   const file = fs.open(path, 'read-write')
   const state = probe.lock(file.fd)
+  // Without fcntl(2), macOS can still lock the file by opening it a second time. `lock` is then the
+  // number of that descriptor.
   const lock = state === 'unavailable' && file.fd >= 0 ? openLocked(path) : state
   if (lock === 'acquired' || lock === 'unavailable') return file
   const { inode } = file

@@ -147,6 +147,8 @@ export class PartitionLock {
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
     const staged = stagedPath(path)
+    // The result is undefined if a lock file exists. That lock is taken over below, provided that
+    // its writer is dead.
     let written = writeLock(fs, path, owner, staged)
     const known = written === undefined ? undefined : options.leftovers
     if (written === undefined) {

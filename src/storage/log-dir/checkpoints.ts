@@ -291,6 +291,8 @@ export class Checkpoints {
   }
 
   *#all(): Steps<readonly Checkpoint[]> {
+    // The names are collected anew. The old ones still count until the rewrite of all files is on
+    // the disk.
     const earlier = this.#earlierNames
     this.#earlierNames = earlier.size === 0 ? this.#names : new Set([...earlier, ...this.#names])
     this.#names = new Set()

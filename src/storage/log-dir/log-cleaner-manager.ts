@@ -244,6 +244,7 @@ export class LogCleanerManager {
       now,
     })
     if (firstUncleanableOffset > limit || firstUncleanableOffset < firstDirtyOffset) return false
+    // The range that was chosen earlier must still end at the base offset of a segment.
     if (!log.segments.some(({ baseOffset }) => baseOffset === firstUncleanableOffset)) return false
     const dedupeBufferBytes = this.#dedupeBufferBytes
     const unmark = tryToMarkPass(log, firstUncleanableOffset)

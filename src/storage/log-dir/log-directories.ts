@@ -165,6 +165,11 @@ export class LogDirectories implements BrokerLogs {
     return this.#holder(partition)?.id
   }
 
+  /**
+   * Returns the log directory that has a partition. Two may have its name, for different topic ids,
+   * so one that has this very `ManagedLog` is preferred, and then one in which the name is not
+   * offline.
+   */
   #holder(wanted: TopicPartition): Directory | undefined {
     const name = partitionDirName(wanted.topic, wanted.partition)
     return (

@@ -282,7 +282,11 @@ export class LogManager {
     return this.#offline
   }
 
-  /** @internal */
+  /**
+   * The one log directory of this manager, as a list, so that `LogManager` and `LogDirectories`
+   * have the same interface.
+   * @internal
+   */
   get directories(): readonly ManagedLogDir[] {
     return [{ path: this.root, logs: this.logs, failure: undefined }]
   }

@@ -86,6 +86,8 @@ export class LogOpener {
       if (suffix !== undefined) continue
       const known = knownOffline?.get(name)
       const waiting = knownWaiting?.get(name)
+      // A symbolic link goes offline. A log that the preceding trial has found offline or waiting
+      // stays so without another check. Any other log waits if it can, and is opened otherwise.
       if (refusal !== undefined) this.setOffline(partition, refusal)
       else if (known !== undefined) this.#parts.offline.set(name, known)
       else if (waiting !== undefined) this.#parts.waiting.set(name, waiting)
@@ -96,6 +98,10 @@ export class LogOpener {
     if (this.#parts.waiting.size === 0) this.#parts.startup.verifiedLogs = undefined
   }
 
+  /**
+   * Adds a log to the waiting logs if it need not be opened before its first use, and returns
+   * whether it was added.
+   */
   #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
     const stopState = this.#parts.startup.stopStateOf(name)
     const dir = pathIn(this.#parts.logDir, name)
@@ -180,9 +186,11 @@ export class LogOpener {
     const { configOf, readOnly, fs, now, areReplicas, toEnd } = this.#parts.options
     const name = partitionDirName(topic, partition)
     const dir = pathIn(this.#parts.logDir, name)
+    // A read-only log that is served up to its log end ignores the checkpointed high watermark.
     const isToEnd = readOnly === true && toEnd?.({ topic, partition }) === true
     const highWatermark = isToEnd ? undefined : this.#parts.startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
+    // A log whose recovery found no disk space is recovered only in memory, so that it can be read.
     const open = writeFailure === undefined ? openerWith(permit) : openRecoveredInMemory
     const log = yield* open(dir, {
       config: configOf(topic),
@@ -226,6 +234,10 @@ export class LogOpener {
     }
   }
 
+  /**
+   * Returns the options with which a log makes its syncs in other threads, or undefined if the
+   * manager has no `backgroundSync`.
+   */
   backgroundSyncOf(topic: string, name: string, newTopicId?: string): LogOptions['backgroundSync'] {
     if (this.#parts.options.backgroundSync !== true) return undefined
     const onFailure = (error: unknown): void => this.#parts.options.onLateFailure?.(name, error)
@@ -239,6 +251,11 @@ export class LogOpener {
   }
 }
 
+/**
+ * Returns a function that opens a log with the permit, which lists the truncations that recovery
+ * may make. Without one, the log is first rehearsed in memory if that is needed
+ * (storage/opening/with-consent.ts).
+ */
 function openerWith(permit: Permit | undefined): (dir: string, options: LogOptions) => Steps<Log> {
   return (dir, options) =>
     openWithConsent(dir, { ...options, permit }, openRecoveringIfUnclean, 'header')

@@ -94,11 +94,21 @@ export interface LogManagerOptions extends LossOptions {
    */
   readonly onSegmentLimit?: ((notice: Error) => void) | undefined
   readonly fs?: FileSystem | undefined
-  /** @internal */
+  /**
+   * Returns the time in milliseconds since 1970.
+   * @internal
+   */
   readonly now?: (() => bigint) | undefined
-  /** @internal */
+  /**
+   * Returns how far the clocks of the writers are off, for each append.
+   * @internal
+   */
   readonly clockSkew?: (() => ClockSkew | undefined) | undefined
-  /** @internal */
+  /**
+   * The system calls with which the OS lock of the log directory is examined and taken, which tests
+   * replace.
+   * @internal
+   */
   readonly lockProbe?: LockProbe | undefined
   /** Whether the caller has made sure that no broker runs on the log directory. */
   readonly brokerIsStopped?: boolean | undefined
@@ -113,7 +123,11 @@ export interface LogManagerOptions extends LossOptions {
    * @internal
    */
   readonly isMirror?: boolean | undefined
-  /** @internal See `LogOptions`. */
+  /**
+   * Whether the caller handles lost offsets itself. Without `acceptLoss`, only the removal of valid
+   * records is then refused.
+   * @internal
+   */
   readonly ignoresLostOffsets?: boolean | undefined
   /**
    * @internal The truncations that recovery may make at startup, from a trial of the whole log
@@ -159,11 +173,16 @@ export interface LogManagerOptions extends LossOptions {
   /** @internal Returns the present `producer.id.expiration.ms`, which is a day by default. */
   readonly producerIdExpirationMs?: (() => bigint) | undefined
   /**
-   * See `LogOptions`.
+   * Whether a log is also replayed where Kafka skips that and is left with a wrong state.
+   * `LogOptions.alwaysRebuilds` lists the cases.
    * @internal
    */
   readonly alwaysRebuilds?: boolean | undefined
-  /** @internal See `LogOptions`. */
+  /**
+   * Whether the segments were just copied and synced, so that a recovery need not write their end
+   * again.
+   * @internal
+   */
   readonly isSynced?: boolean | undefined
   /**
    * The most files of all logs that may be open at once. By default it is half of what the process

@@ -182,6 +182,8 @@ export function* reopenFrom(
   open: (options: LogOptions) => Steps<boolean>,
 ): Steps<boolean> {
   const { recoveryPoint, segments } = log
+  // A segment lies below the new start if the next one begins at or below it. The active segment
+  // never does.
   const isBelow = (_: unknown, i: number): boolean =>
     (segments[i + 1]?.baseOffset ?? logStartOffset + 1n) <= logStartOffset
   const doomed = segments.filter(isBelow)

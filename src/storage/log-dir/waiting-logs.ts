@@ -119,6 +119,8 @@ function snapshotBytes(
   names: readonly string[],
   recoveryPoint: bigint | undefined,
 ): number {
+  // Names of 20 digits sort like their offsets. A closed log has no `recoveryPoint` here, so only
+  // its last snapshot counts.
   const point = offsetInFileName(recoveryPoint ?? MAX_INT64)
   const begins = (name: string): boolean => name.endsWith(LOG_SUFFIX) && name <= point + LOG_SUFFIX
   const first = recoveryPoint === undefined ? point : (names.findLast(begins) ?? '')
@@ -147,6 +149,9 @@ function needsWalk(
   const point = offsetInFileName(recoveryPoint)
   /** The name, without its suffix, of the snapshot that the opening begins with. */
   let stem: string | undefined
+  // A closed log, which has no `verifiedLogs`, begins with the snapshot at its recovery point. Any
+  // other begins with the snapshot of the segment that holds that point, unless that is the first
+  // segment.
   if (verifiedLogs === undefined) {
     const [last = ''] = stems.slice(-1)
     const isLong = sizeOf(last + LOG_SUFFIX) > MAX_UNINDEXED_BYTES

@@ -52,6 +52,7 @@ export function findDamagedEnd(
 ): DamagedEnd | undefined {
   if (check === 'none') return undefined
   const found = ifIntact(() => findInLog(fs, dir, names ?? fs.list(dir), check === 'whole'))
+  // With `header`, only a batch that is damaged although its checksum is right counts.
   return check === 'whole' || found?.lost !== undefined ? found : undefined
 }
 
@@ -135,9 +136,12 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
 
   for (let event = walk.next(); event !== undefined; event = walk.next()) {
     const { position } = event
+    // No further batch can be read, so the damage reaches the end of the segment.
     if (event.kind === 'unreadable')
       return damage ?? damageAt(position, event.problem.error.message)
     const { batch } = event
+    // The magic is not covered by the checksum, so a batch with a false one may still be intact as
+    // format v2.
     if (event.kind === 'damaged') {
       const isIntact = hasRightCrc(segment.file, position, event.end, MAGIC_VALUE_V2)
       damage ??= damageAt(position, event.problem.error.message, isIntact ? batch : undefined)
@@ -145,6 +149,9 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
     }
     const [first, last] = offsetsOf(batch)
     const problem = offsetProblem(batch)
+    // The cases are: impossible offsets, a wrong checksum of the last batch, a last batch that
+    // begins below the end of the batch after a gap, and a good batch, which clears any earlier
+    // damage.
     if (problem !== undefined) {
       damage ??= damageAt(position, `a batch's offsets ${first} to ${last} ${problem}`, batch)
     } else if (checksCrc && walk.position === walk.end && !walk.isIntact(batch)) {

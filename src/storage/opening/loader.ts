@@ -240,6 +240,10 @@ export class LogLoader {
     }
   }
 
+  /**
+   * Runs `work`. If a segment has offsets too far from its base offset for the indexes, it splits
+   * that segment, as Kafka does, and runs `work` again.
+   */
   *#retryOnOffsetOverflow<T>(work: () => Steps<T>): Steps<T> {
     for (;;) {
       try {
@@ -286,6 +290,10 @@ export class LogLoader {
     return result
   }
 
+  /**
+   * Opens all segments, removes the indexes that have no segment, and recovers each segment whose
+   * indexes are missing or damaged.
+   */
   *#loadSegmentFiles(): Steps<void> {
     const { context, segments } = this.#params
     const { fs, dir } = context
@@ -376,12 +384,18 @@ export class LogLoader {
   #skipsSecondRecovery(segment: LogSegment, producerState: ProducerState): boolean {
     if (!this.#recovered.has(segment)) return false
     const { context, leaderEpochs } = this.#params
+    // The cache must know the whole segment from the first recovery, and none of its leader epochs
+    // may be new.
     const plain = context.verifiedLogs?.plain(segment.logPath, segment.size)
     if (plain === undefined || plain.latestEpoch > (leaderEpochs.latestEpoch ?? -1)) return false
     if (plain.endOffset !== undefined) producerState.updateMapEndOffset(plain.endOffset)
     return true
   }
 
+  /**
+   * Recovers the unflushed segments after an unclean stop, makes sure that the log has a segment,
+   * and returns its new recovery point and its end offset.
+   */
   *#recoverLog(): Steps<{ readonly recoveryPoint: bigint; readonly nextOffset: bigint }> {
     const params = this.#params
     const { segments, context, hadCleanShutdown, recoveryPointCheckpoint } = params
@@ -404,6 +418,10 @@ export class LogLoader {
     }
   }
 
+  /**
+   * Recovers the segments from the recovery point on. The first one that is truncated becomes the
+   * last of the log.
+   */
   *#recoverUnflushed(): Steps<void> {
     const { segments, producerState, recoveryPointCheckpoint } = this.#params
     const unflushed = [...segments.range(recoveryPointCheckpoint)]

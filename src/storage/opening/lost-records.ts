@@ -47,6 +47,8 @@ export function lostRecords(
     logStartOffset,
   }: { readonly snapshotEndOffset: bigint; readonly logStartOffset: bigint },
 ): LostRecords {
+  // The segments that the loader has changed without a loss are the sources of a compaction that it
+  // has finished.
   const sources = findings
     .filter(({ isLoss, file }) => isLoss !== true && file.endsWith(LOG_SUFFIX))
     .map(({ file }) => file)

@@ -199,6 +199,8 @@ function* openForWriting(
       keptProof: options.keptProof ?? options.lostSegments,
       permit: options.permit,
     }).load()
+    // After an unclean stop, the unsynced end is rewritten if a kafkats writer has died here, or
+    // the log promises durable records.
     const isTrusted = hadCleanShutdown || options.isSynced === true
     if (!isTrusted && (lock?.tookOver === true || acknowledgesSyncs(context, options)))
       writeEndAgain(fs, segments, loaded)

@@ -50,6 +50,8 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     if (before !== undefined) snapshotAt.add(before.baseOffset)
     snapshotAt.add(last.baseOffset)
   }
+  // A log that was closed without any snapshot had no producers, so empty snapshots are written,
+  // and nothing is replayed.
   if (producerState.latestSnapshotOffset === undefined && params.reloadFromCleanShutdown) {
     for (const offset of [...snapshotAt, lastOffset]) {
       producerState.updateMapEndOffset(offset)
@@ -58,6 +60,8 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     return
   }
   const { hadNoProducers = producerState.isEmpty } = params
+  // If the state was empty and already covered `lastOffset`, as before a truncation, no replay is
+  // needed.
   const wasEmpty = hadNoProducers && producerState.mapEndOffset >= lastOffset
   yield* producerState.truncateAndReload(logStartOffset, lastOffset)
   let damage: CorruptBatchError | undefined
@@ -99,6 +103,8 @@ function* replaySegment(
   if (segment.isReadOnly) yield* segment.approach(startOffset)
   const { untrimmedEnd } = segment
   const start = segment.translateOffsetAsKafka(startOffset)
+  // `untrimmedEnd` is a log end that was found through a still preallocated index. If it is set, a
+  // header before it that cannot be read is damage.
   if (start === undefined) return untrimmedEnd && damagedHeaderError(segment)
   let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()

@@ -125,7 +125,9 @@ export interface BackupOptions {
 export class BackupFileSystem extends ForwardingFileSystem {
   readonly #options: BackupOptions
   readonly #dir: string
+  /** The manifest's entries for the existing files that the command changes or removes. */
   #kept: BackupEntry[] = []
+  /** The manifest's entries for the files that the command creates. */
   readonly #created: BackupEntry[] = []
   /** The sizes that the changed files will have, by name, with null for a file that is removed. */
   readonly #sizesAfter = new Map<string, number | null>()
@@ -157,6 +159,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
           this.#created.push(created(name, why(name)))
           continue
         }
+        // A small side file that loses bytes is kept whole. A file that is removed is kept whole
+        // too, and any other only from its first changed byte on.
         const whole =
           change.keptBytes < sizeBefore &&
           !name.endsWith(LOG_SUFFIX) &&
@@ -339,6 +343,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
     const kept = from === 0 ? file : `${file}.from-${from}`
     this.#makeDir()
     const to = join(this.#options.backupDir, kept)
+    // A hard link preserves the old bytes only if the file is replaced or removed, and not changed
+    // in place.
     if (from > 0) this.#copyRange(path, to, from, from + bytes)
     else if (inPlace || !this.#link(path, to)) this.#copyWhole(path, to, bytes)
     this.below.syncDirectory(this.#options.backupDir)
@@ -407,7 +413,11 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   // The methods of `FileSystem` follow.
 
-  /** @internal */
+  /**
+   * Returns the wrapped file system's version of a path, which is an object that stays the same as
+   * long as the contents do. This layer changes no name, so it passes the call on.
+   * @internal
+   */
   versionOf(path: string): object | undefined {
     return this.below.versionOf?.(path)
   }

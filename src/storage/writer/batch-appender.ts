@@ -157,6 +157,7 @@ export class BatchAppender {
   /** Adds records, and finishes the batches that they fill. */
   add(given: InputRows): void {
     const { table, start, end } = given
+    // `loop` is the WebAssembly code that encodes ordinary rows, if it can be used for this input.
     const rows = { table, order: undefined, end, loop: findEncodeLoop(given) }
     for (let row = start; row < end;) {
       const batchBytes = this.#options.limit.maxBytes()

@@ -51,6 +51,7 @@ export function freezeLogDirFiles(fs: FileSystem, dir: string): FrozenLogDirFile
   const bytes = new Map<string, Uint8Array | undefined>()
   for (const name of [META_PROPERTIES_NAME, CLEAN_SHUTDOWN_NAME, ...OTHER_CHECKPOINTS]) {
     const path = join(dir, name)
+    // The checkpoint is parsed here, so that a damaged one throws.
     if (OTHER_CHECKPOINTS.includes(name) && fs.exists(path)) rereadOffsetCheckpoint(fs, path)
     bytes.set(path, read(path))
   }

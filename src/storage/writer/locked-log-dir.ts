@@ -159,6 +159,8 @@ export class LockedLogDir extends ForwardingFileSystem {
     const drafted = this.#drafted.splice(0)
     const steps = drafted.map(renameSteps)
     try {
+      // Every partition has the same number of steps, and step `n` is made for all partitions
+      // together.
       for (const n of steps[0]?.keys() ?? []) {
         const step = steps.flatMap((each) => each[n] ?? [])
         const [first] = step
@@ -232,6 +234,10 @@ export class LockedLogDir extends ForwardingFileSystem {
     this.#memory.remove(this.#lockPath)
   }
 
+  /**
+   * Whether `#memory` serves a path in place of the disk: the lock files while the log directory is
+   * locked, and the recovery point checkpoint while work is deferred.
+   */
   #isInMemory(path: string): boolean {
     if (this.#lock === undefined) return false
     if (path.startsWith(this.#lockPath)) return dirname(path) === this.dir

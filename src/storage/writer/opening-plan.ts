@@ -113,6 +113,8 @@ export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions
     const backup = backUpCuts(fs, dir, cuts, { findings, command, now })
     return backup === undefined ? undefined : { backup, validRecords: result.logs[0]?.records ?? 0 }
   }
+  // The opening can be undone only if the log existed, the loader has repaired nothing, and no dead
+  // writer's lock is there.
   const isAsItWas =
     tried !== undefined && findings.length === 0 && !fs.exists(join(dir, PARTITION_LOCK_NAME))
   return { permit, keep, restore: isAsItWas ? prepareRestore(fs, dir, trial.fs) : undefined }

@@ -329,6 +329,7 @@ function openingAlone(
   const logStartOffset = options.logStartOffset ?? confirmed.logStartOffset
   return {
     logOptions: { ...options, ...from, logStartOffset },
+    // The stored recovery point is carried over only if its indexes were confirmed too.
     offsets: { ...confirmed, recoveryPoint: from?.syncedPart && point },
   }
 }

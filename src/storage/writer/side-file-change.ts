@@ -100,6 +100,8 @@ export function changeSideFiles(fs: FileSystem, change: SideFileChange): void {
   writeSideFiles(fs, change)
   const steps = renameSteps(change).filter((step) => step.length > 0)
   try {
+    // The directory is synced even if nothing is renamed, because a file may have been created in
+    // place.
     for (const step of steps.length === 0 ? [[]] : steps) {
       renameSideFiles(fs, step)
       fs.syncDirectory(change.dir)
