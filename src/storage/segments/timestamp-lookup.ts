@@ -136,6 +136,8 @@ function* findNewest(params: TimestampLookupParams): Steps<OffsetForTimestamp | 
     segmentsFrom(segments(), logStartOffset).sort((a, b) => Number(b.maxTimestamp - a.maxTimestamp))
   const [newest] = newestFirst()
   const found = newest && (yield* findMaxTimestamp(newest, codecs))
+  // If that record lies below the log start offset, or was not found, the segments have to be
+  // scanned.
   if (found !== undefined && found.offset >= logStartOffset) return found
   let largest = -1n
   for (const segment of newestFirst()) {
