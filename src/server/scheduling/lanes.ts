@@ -123,6 +123,7 @@ const API_KEYS = 128
 export function requestLane(apiKey: number, bytes: number, isFirst = false): Lane {
   let size = 0
   while (size < 4 && bytes >= 256 << (3 * size)) size++
+  // Pack the size class, `isFirst` and the API key into one number, which identifies the lane.
   return SCHEDULER.lane((2 * size + Number(isFirst)) * API_KEYS + Math.min(apiKey, API_KEYS - 1))
 }
 

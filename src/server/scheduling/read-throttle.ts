@@ -25,11 +25,13 @@ export interface ThrottledSocket {
  */
 export class ReadThrottle {
   readonly #now: () => number
+  /** The sockets that are not suspended. */
   readonly #free = new Set<ThrottledSocket>()
   /** The sockets that are not being read, in the order in which they will be released. */
   readonly #suspended = new Set<ThrottledSocket>()
   /** When the first read of this turn happened, if there was one. */
   #turnMs: number | undefined
+  /** The number of different sockets that were read in this turn. */
   #count = 0
 
   /** @param now returns the time in milliseconds */
@@ -74,6 +76,7 @@ export class ReadThrottle {
     this.#turnMs = undefined
     let left = RELEASED_PER_TURN
     for (const socket of this.#suspended) {
+      // Suspended sockets remain, so another turn is scheduled to release more.
       if (left-- === 0) return void this.#beginTurn(this.#now())
       this.#suspended.delete(socket)
       this.#free.add(socket)

@@ -84,6 +84,7 @@ export class RequestAdmission<Request, Response> {
     const body = this.#decodeSome(request)
     const isLarge = this.#chooseLaneBySize(request, body)
     if (isLarge && context.schedule.lane.isBlocked) {
+      // Drop the objects that were decoded so far. Decoding starts again after the wait.
       reader.forgetSome()
       return afterAdmission(context, () => this.#continue(request, this.#decodeSome(request)))
     }
@@ -103,6 +104,8 @@ export class RequestAdmission<Request, Response> {
    */
   #chooseLaneBySize({ reader, context, maxElements }: Undecoded, body?: Request): boolean {
     const { schedule } = context
+    // Implied elements are those that a request stands for without listing them, such as the
+    // partitions of a fetch session.
     const implied = body === undefined ? 0 : (this.#cost.impliedElements?.(body) ?? 0)
     const impliedBytes = implied * ELEMENT_BYTES
     if (implied > FEW_ELEMENTS) {
@@ -125,10 +128,12 @@ export class RequestAdmission<Request, Response> {
 
   async #decodeWithPermit(request: Undecoded): Promise<Reply<Response>> {
     const { connection, schedule } = request.context
+    // The request is about to wait for a permit, so drop the objects that were decoded so far.
     if (this.#permits.isFull) request.reader.forgetSome()
     try {
       await this.#permits.acquire(false, connection.signal)
     } catch {
+      // The connection was closed during the wait.
       return CLOSE_CONNECTION
     }
     const release = this.#holdPermit(request.context)

@@ -42,6 +42,7 @@ export class RequestHistory {
    * does.
    */
   #querySince: number | undefined
+  /** The size from {@link setMinResponseBytes}, until the request is answered. */
   #impliedBytes = 0
   #slowUntil = -Infinity
 

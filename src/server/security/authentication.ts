@@ -268,6 +268,8 @@ export class Authentication implements RequestGate {
     const user = exchange.nameTried(token)
     if (user === undefined) return counted()
     const checks = mechanism === 'PLAIN' ? PLAIN_CHECKS : SCRAM_CHECKS
+    // An outcome is the result of the check, a number of milliseconds to wait first, or undefined
+    // if the attempt is refused or its client has left.
     for (let hasWaited = false; ; hasWaited = true) {
       const outcome = await checks.run(address, async () => {
         if (hasLeft() || !this.#attempts.mayTry(address)) return undefined

@@ -22,6 +22,8 @@ export class PasswordCheckQueue {
     try {
       return await check()
     } finally {
+      // Remove the finished check, move its address to the end of the map, and start the first
+      // check of the address that is now first.
       starts.shift()
       this.#byAddress.delete(address)
       if (starts.length > 0) this.#byAddress.set(address, starts)

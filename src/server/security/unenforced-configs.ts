@@ -107,6 +107,7 @@ export function findUnenforced(
 ): InvalidConfigError | undefined {
   const { given, inFile = [], stored } = configs
   const own = new Map([...inFile, ...given])
+  // Stored values override the broker's own, except that an empty own value removes the config.
   const merged = new Map(
     [...own, ...(stored ?? [])].filter(([name]) => own.get(name)?.trim() !== ''),
   )
@@ -128,6 +129,8 @@ export function findUnenforced(
       if (rule === undefined || isSupportedSetting(name) || text.trim() === '') continue
       if (rule.harmless?.test(text.trim()) === true || (rule.concernsLogin && hasGivenUsers))
         continue
+      // A config from a flag or an option counts for every listener. Any other counts only where
+      // Kafka would apply it.
       if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
       const users = rule.concernsLogin
         ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '

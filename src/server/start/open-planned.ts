@@ -54,6 +54,8 @@ export function openPlanned(
     backupDirs = backUpLosses(logDir, losses)
   }
   const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened, permit } = plan
+  // After a clean shutdown the plan may have opened the logs already, and they only need the lock.
+  // Otherwise they are opened here, with what the trial has learned about them.
   opened?.begin(onLocked)
   const known = { verifiedLogs, knownOffline, knownWaiting, permit }
   const logs = opened ?? LogManager.open(logDir, { ...options.logs, ...known, onLocked })

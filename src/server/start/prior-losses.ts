@@ -40,10 +40,13 @@ export async function priorLosses(
   if (!ifIntact(() => node.fs.list(logDir))?.length) return undefined
   const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
     await import('../../sources/losses/log-dir-losses.ts')
+  // An absence is a range of lost offsets in one log.
   const { notes, absences, requireJudged } = findUnserved(logDir, node, acceptLoss)
   if (acceptLoss) giveUpLost(logDir, absences)
   const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] => {
     if (acceptLoss) return []
+    // This throws if a failed read kept a served partition from being checked, because loading it
+    // might remove the proof of a loss.
     requireJudged((name) => !unserved.has(name))
     return plannedLossesOf(absences.filter(({ path }) => !unserved.has(path.name)))
   }
@@ -70,6 +73,7 @@ export async function lostOffsetsIn(
  * does not ask about them again.
  */
 export function settleLosses(logs: LogManager, names: Iterable<string>): Promise<void> {
+  // Looking a log up opens it, if its opening was deferred.
   for (const name of names) logs.logs.get(name)
   return logs.checkpoint()
 }

@@ -46,6 +46,7 @@ export function mirroredTopics(
   image: MetadataImage | undefined,
 ): MirroredContent['hasTopic'] {
   const state = readMirrorState(fs, logDir)
+  // `isComplete` is null in the state of a mirror that has recorded nothing about its runs.
   const isRecorded = typeof state?.isComplete === 'boolean'
   const names = isRecorded ? state.topics.map(({ topic }) => topic) : image?.topics.keys()
   if (names === undefined) return () => true

@@ -1,8 +1,12 @@
 /**
  * Starts a broker that runs alone, as its own controller. The start checks the settings and the
- * access, and plans the recovery without changing anything (server/start/start-plan.ts). It then locks
- * and opens the logs and the metadata log, creates the services, binds the listeners and starts the
- * background work. A read-only start skips the plan, and keeps its metadata in memory.
+ * access, and plans the recovery without changing anything (server/start/start-plan.ts). It then
+ * locks and opens the logs and the metadata log, creates the services, binds the listeners and
+ * starts the background work. A read-only start skips the plan, and keeps its metadata in memory.
+ *
+ * A mirror is a log directory in which `kafkats mirror` keeps a copy of a cluster
+ * (server/start/served-mirror.ts). The plan's permit lists the ends of logs that recovery may cut
+ * off (storage/opening/permit.ts).
  */
 import assert from 'node:assert/strict'
 import { statfsSync } from 'node:fs'
@@ -142,12 +146,16 @@ async function startOnce(
   )
   config.appliesDefaultRetention = !isMirror
   const listeners = listenersOf(options)
+  // The result is not needed: this throws for an invalid certificate or key before anything is
+  // changed.
   for (const { tls } of listeners) if (tls !== undefined) createSecureContext(tls)
   refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
   const registry = registryOptionsOf(options)
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
+  // This wrapper refuses changes and remembers what was read, so that another process's writes are
+  // found once the lock is taken.
   const disk = new BeforeLockFileSystem(fs)
   // The metadata is read before its store is opened, so that the logs open with their topics'
   // configs.
@@ -174,6 +182,8 @@ async function startOnce(
   const acls = (isTrusted ? state?.accessControl : undefined) ?? new AccessControlList()
   const authorizer = configuredAuthorizer(config, () => acls)
   let metadata: MetadataStore | undefined
+  // Whether the logs and the topics are ready, so that the logs can be closed cleanly if a later
+  // step fails.
   let isOpen = false
   let onLateFailure: LogManagerOptions['onLateFailure']
   const noConfigs: ReadonlyMap<string, string> = new Map()
@@ -183,6 +193,8 @@ async function startOnce(
     ...logOptionsOf(config, options),
     fs,
     readOnly,
+    // The records of a partition's only in-sync replica are all committed, so they are served up to
+    // the log end.
     toEnd: (partition) => options.toEnd === true || node.isSoleInSync(partition),
     keepsTopic: hasTopic,
     // The start itself deals with lost offsets, and backs up what it cuts. A log that is opened
@@ -223,6 +235,9 @@ async function startOnce(
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
     const formatting = readOnly ? [] : formatNotes(fs, options.dir, logs)
+    // A read-only broker keeps its metadata in memory. A writable one can use the plan's permit and
+    // the log that was read above only at the first opening, and not when it reopens the log after
+    // a failure.
     const store: MetadataStore =
       planned === undefined
         ? new MemoryMetadataStore(found ?? imageOfPartitionDirs(logs, fs))
@@ -247,6 +262,8 @@ async function startOnce(
           )
     metadata = store
     const hasUnknownTopics = found === undefined && !readOnly && store.image.topics.size > 0
+    // The topics were derived from the directory names only now, so their logs were opened without
+    // their configs.
     if (hasUnknownTopics) {
       for (const [topic, configs] of store.image.topicConfigs) {
         logs.updateConfig(topic, topicProperties(config, configs, topic))
@@ -289,6 +306,8 @@ async function startOnce(
       return groups.topicsDeleted([name])
     }
     const added = hasUnknownTopics ? addedPartitionNotes(store.image.topics, logs) : []
+    // Logs that a program has added are registered first, because `reconcile` would otherwise
+    // rename them as strays.
     const registered = planned === undefined ? [] : registerProgramLogs(store, planned.logs, config)
     const strays = readOnly ? [] : services.topics.reconcile()
     const hadTopics = store.image.topics.size > 0
@@ -297,6 +316,8 @@ async function startOnce(
     createInitialTopics(services, topics)
     const initialTopics = hadTopics ? undefined : topicsToRecreate(store.image)
     isOpen = true
+    // After a loss the checkpoints are written at once, so that a start after a kill does not
+    // report the loss again.
     if (plan && planned && prior && prior.names.size + plan.losses.length > 0) {
       await settleLosses(planned.logs, prior.names).catch((error: unknown) =>
         options.onTaskFailure?.('checkpoint', error),

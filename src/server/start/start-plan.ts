@@ -3,8 +3,9 @@
  * trial, which keeps all changes in memory (storage/opening/trial.ts), so that every reason to
  * refuse it is found first.
  *
- * The plan says what recovery will cut, and carries a permit, which allows the real opening only
- * those cuts (storage/opening/permit.ts). server/start/open-planned.ts carries it out.
+ * A cut is recovery's removal of the end of a log. The plan says what recovery will cut, and
+ * carries a permit, which allows the real opening only those cuts (storage/opening/permit.ts).
+ * server/start/open-planned.ts carries it out.
  */
 import { basename, dirname, join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
@@ -94,6 +95,10 @@ export interface StartPlan {
   readonly losses: readonly LogLoss[]
   /** The logs that had lost their end before the start, and from which it removes nothing more. */
   readonly shortened: readonly LogBehindCheckpoint[]
+  /**
+   * The partition directories that belong to no topic in the metadata, and will be renamed to
+   * `-stray`.
+   */
   readonly strays: readonly StrayDir[]
   /** The logs whose checksums the trial has verified, so that they need not be computed again. */
   readonly verifiedLogs: VerifiedLogs
@@ -166,11 +171,14 @@ export function planStart(logDir: string, options: StartPlanOptions): StartPlan 
   const logs = openIn(trial, logDir, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
   try {
     const behind = shortenedLogs(logs, ends)
+    // Note which partitions have a directory before `planTopics` creates the missing ones.
     const found = new Set(logs.partitions.map(nameOf))
     const strays = planTopics(logs, trial, options)
     const result = trial.judge(evidenceOf(options, logs, strays))
     const losses = lossesOf(trial, result, new Map([...ends, ...(options.prior?.ends ?? [])]))
     const shortened = withoutLosses(behind, losses)
+    // A partition that was created only now, although the checkpoints have an offset for it, has
+    // lost its whole directory.
     for (const name of logs.partitions.map(nameOf)) {
       const endOffsetBefore = ends.get(name) ?? 0n
       if (found.has(name) || endOffsetBefore === 0n) continue
@@ -219,6 +227,10 @@ function openIn({ fs, permit }: Trial, logDir: string, options: LogManagerOption
   return LogManager.open(logDir, { ...options, fs, permit, brokerIsStopped: true })
 }
 
+/**
+ * Returns the source from which a trial learns which offsets were lost before the start and need
+ * the user's consent.
+ */
 function evidenceOf(
   { prior }: StartPlanOptions,
   { offline }: LogManager,
@@ -249,6 +261,10 @@ export function permitOfStart(
   )
 }
 
+/**
+ * Returns a loss for each log that the trial has cut. `ends` has the previous end offsets, by
+ * `topic-partition`.
+ */
 function lossesOf(trial: Trial, result: TrialResult, ends: ReadonlyMap<string, bigint>): LogLoss[] {
   const changes = Map.groupBy(trial.changesOf(result.logs), ({ path }) => dirname(path))
   return result.logs
@@ -329,6 +345,8 @@ function openAsClosed(
     const result = trial.judge(evidenceOf(options, opened, []))
     if (result.logs.some(({ cuts }) => cuts.length > 0)) return undefined
     if (mayBeBackup) ensureNoneExpires(opened)
+    // `disk` throws `ChangeRefused` for any write before the lock. If it has, even where the error
+    // was caught, the start would change a file, and the full trial is needed.
     if (!disk.hasRefused) permit = permitOfStart(logDir, result, options)
   } catch (error) {
     if (!(error instanceof ChangeRefused)) throw error

@@ -42,6 +42,9 @@ export function ensureWholeNode(logDir: string, node: NodeLayout, acceptLoss: bo
     )
   }
   const absent = node.hasOtherDirectories ? node.absentPartitions() : []
+  // Of the partitions that the metadata has and this directory lacks, only those of this node
+  // count. If one of them is found in another directory, it is not lost, and `acceptLoss` does not
+  // help.
   const own = absent.filter(({ location }) => location.kind !== 'other-brokers')
   const isFound = own.some(({ location }) => 'path' in location && location.path !== undefined)
   if (own.length > 0 && (isFound || !acceptLoss)) {

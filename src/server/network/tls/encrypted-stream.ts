@@ -263,7 +263,7 @@ export class EncryptedStream extends Duplex {
   #laneOf({ bytes, records, hasControl }: TlsPiece): Lane {
     if (records > FEW_RECORDS) return LANES.denseDecryptions
     if (this.#tlsSocket !== undefined) return hasControl ? LANES.denseDecryptions : this.#lane
-    // During the handshake, a short piece that begins no record stays out of the lane of
+    // During the handshake, a short piece that completes no record header stays out of the lane of
     // handshakes.
     return records === 0 && bytes < MIN_COUNTED_BYTES ? LANES.hellos : LANES.handshakes
   }
