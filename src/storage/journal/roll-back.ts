@@ -44,6 +44,8 @@ export function rollBackSameCommand(
   options: LogDirSessionOptions,
 ): boolean {
   const own = journalsConcerning(fs, dir).filter((journal) => journal.command === command)
+  // The command's own appends are rolled back first. Then the `append.N` directories that any
+  // killed append has left without a journal are removed.
   for (const { path } of own) rollBackAndRemoveAppendDir(fs, dirname(path), options)
   for (const appendDir of appendDirsIn(fs, dir))
     if (
@@ -51,8 +53,6 @@ export function rollBackSameCommand(
       !hasLiveWriter(fs, appendDir, undefined)
     )
       rollBackAndRemoveAppendDir(fs, appendDir, options)
-  // The loop above has also removed the directories that killed appends have left without a
-  // journal.
   removeIfEmpty(fs, join(dir, UNFINISHED_NAME))
   return own.length > 0
 }

@@ -384,8 +384,8 @@ export class LogLoader {
   #skipsSecondRecovery(segment: LogSegment, producerState: ProducerState): boolean {
     if (!this.#recovered.has(segment)) return false
     const { context, leaderEpochs } = this.#params
-    // The cache must know the whole segment from the first recovery, and none of its leader epochs
-    // may be new.
+    // The cache knows a segment as plain if it is intact and has no producer ids. None of its
+    // leader epochs may be new either.
     const plain = context.verifiedLogs?.plain(segment.logPath, segment.size)
     if (plain === undefined || plain.latestEpoch > (leaderEpochs.latestEpoch ?? -1)) return false
     if (plain.endOffset !== undefined) producerState.updateMapEndOffset(plain.endOffset)
