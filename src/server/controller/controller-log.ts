@@ -119,6 +119,8 @@ export class ControllerLog {
 
   #append(bytes: Buffer): void {
     const baseOffset = this.endOffset
+    // The batch is complete but for its offset, which no checksum covers. Appending as a follower
+    // then keeps its bytes as they are.
     bytes.writeBigInt64BE(baseOffset, OFFSET_POSITION)
     this.#log.appendAsFollower(bytes)
     this.#log.flush()

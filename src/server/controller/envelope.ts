@@ -40,6 +40,7 @@ export function envelopeHandler(
       const inner = { api, apiVersion: header.requestApiVersion, rights: rights ?? ALL_RIGHTS }
       const answer = await handler.handle(reader, { ...context, ...inner }, header.correlationId)
       await beforeResponse?.()
+      // A string, such as `'close'`, means that the handler has no response to send.
       return typeof answer === 'string'
         ? { errorCode: ERROR_CODES.INVALID_REQUEST, responseData: null }
         : { errorCode: ERROR_CODES.NONE, responseData: bytesOf(answer) }

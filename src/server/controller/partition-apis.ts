@@ -40,6 +40,8 @@ function electLeaders({ log, replication }: Controls): ApiHandler {
     response: ELECT_LEADERS_RESPONSE,
     handle: ({ electionType, topicPartitions }, { rights }) => {
       const election = ELECTIONS[electionType]
+      // `refusal` is the error in case the request is refused, which `isRefused` decides. A missing
+      // ACL takes precedence over an unknown election type.
       const refusal = !rights.may('alter', 'cluster')
         ? CLUSTER_REFUSED
         : apiError('INVALID_REQUEST', `Unknown election type ${electionType}`)

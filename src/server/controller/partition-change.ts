@@ -98,6 +98,7 @@ export function buildPartitionChange(
     eligibleLeaderReplicas: ifChanged(elr, before.eligibleLeaderReplicas),
     lastKnownElr: ifChanged(lastKnownLeader(before, isr, leader), before.lastKnownElr),
   }
+  // A list that has not changed is null, so every array is a change.
   const hasChanges =
     hasNewEpoch ||
     change.leaderRecoveryState !== NO_RECOVERY_CHANGE ||
@@ -147,10 +148,13 @@ function elect(
   election: Election,
   { canLead, hasElr }: ElectionRules,
 ): { readonly leader: number; readonly isUnclean: boolean } {
+  // A clean leader has every acknowledged record: it is in the ISR, or in the ELR if the ISR is
+  // empty.
   const complete = isr.length > 0 ? isr : elr
   const order = [...(election === 'preferred' ? replicas.slice(0, 1) : []), before.leader]
   const clean = [...order, ...replicas].find((id) => complete.includes(id) && canLead(id))
   if (clean !== undefined) return { leader: clean, isUnclean: false }
+  // With an empty ISR and ELR, the last known leader is elected even if unclean elections are off.
   const fallbacks = [
     ...(hasElr && complete.length === 0 ? before.lastKnownElr : []),
     ...(election === 'unclean' ? replicas : []),

@@ -166,6 +166,8 @@ export class ReplicationControl {
 
   #isrFault(brokerId: number, state: PartitionState, request: IsrRequest): ErrorName | undefined {
     const { leaderEpoch, partitionEpoch, newIsrWithEpochs, leaderRecoveryState } = request
+    // A broker with newer metadata than this controller's is told to look for the active one, as in
+    // Kafka.
     if (leaderEpoch > state.leaderEpoch || partitionEpoch > state.partitionEpoch) {
       return 'NOT_CONTROLLER'
     }
@@ -173,12 +175,15 @@ export class ReplicationControl {
     if (brokerId !== state.leader) return 'INVALID_REQUEST'
     if (partitionEpoch < state.partitionEpoch) return 'INVALID_UPDATE_VERSION'
     const isr = newIsrWithEpochs.map((replica) => replica.brokerId)
+    // The new ISR must have the leader, and only replicas, each once. A leader may be recovering
+    // only if it was before, and is alone in the ISR.
     const isValid =
       isr.includes(brokerId) &&
       state.replicas.filter((id) => isr.includes(id)).length === isr.length &&
       (leaderRecoveryState === RECOVERED ||
         (state.leaderRecoveryState === RECOVERING && isr.length === 1))
     if (!isValid) return 'INVALID_REQUEST'
+    // A broker epoch of -1 is unknown to the leader, and is not checked.
     const areEligible = newIsrWithEpochs.every(
       ({ brokerId: id, brokerEpoch }) =>
         this.isActive(id) && [-1n, this.#state.brokers.get(id)?.brokerEpoch].includes(brokerEpoch),
@@ -232,6 +237,7 @@ export class ReplicationControl {
   assignDirectory(partition: PartitionEntry, brokerId: number, directoryId: string): ErrorName {
     if (!partition.state.replicas.includes(brokerId)) return 'NOT_LEADER_OR_FOLLOWER'
     this.#log.write(this.#change(partition, { placed: { brokerId, directoryId } }))
+    // A directory that the registration does not list has failed, so its replicas leave the ISR.
     if (this.#state.brokers.get(brokerId)?.logDirs.includes(directoryId) === false) {
       this.#log.write(this.removeBroker(brokerId, { directories: [directoryId] }))
     }

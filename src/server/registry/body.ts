@@ -18,6 +18,8 @@ const MEDIA_TYPE = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\
  */
 export function announcedBytes({ headers }: IncomingMessage): number {
   if (
+    // A missing content type counts as JSON, unless an Origin header shows that a web page has sent
+    // the request.
     !MEDIA_TYPE.test(
       headers['content-type'] ?? (headers.origin === undefined ? 'application/json' : ''),
     )

@@ -101,6 +101,8 @@ export async function validateCandidate(
   for (const each of references) {
     const found = state.findVersion(qualified(each.subject, contextOf(subject)), each.version)
     if (
+      // A permanently deleted version is not present. A softly deleted one is accepted for an
+      // import, without validation of new schemas, or if a test's reset has deleted it.
       found !== undefined &&
       state.isPresent(found) &&
       (isImported || isLenient || !found.deleted || found.reset)
@@ -182,6 +184,10 @@ export async function findSame(
   return respelled
 }
 
+/**
+ * The hashes by which schemas are compared: `text` is that of the printed schema, and `identity` is
+ * the same for different spellings of one schema.
+ */
 type Digests = Readonly<Record<'identity' | 'text', string>>
 
 /**

@@ -160,6 +160,10 @@ export function referrersOf(
     .filter((each) => state.isPresent(each) && (withDeleted || !each.deleted))
 }
 
+/**
+ * Whether a version's GUID is stored (as `md5`) or can be computed, which is not done for a version
+ * with a rule set.
+ */
 export function hasKnownGuid({ md5, ruleSet }: StoredSchema): boolean {
   return typeof md5 === 'string' || !hasContent(ruleSet)
 }

@@ -104,6 +104,8 @@ async function addVersion(
       'Version is not one more than previous version',
     )
   if (
+    // An imported version may take the number only of a softly deleted version to which nothing
+    // refers.
     versions.some(
       (each) =>
         each.version === version && (!each.deleted || referrersOf(store, each, true).length > 0),
@@ -112,9 +114,12 @@ async function addVersion(
     throw new RegistryError('notPermitted', `${subject} has another version ${version} already`)
   if (!isImport) await ensureCompatible(store, candidate)
 
+  // Outside of an import, a version without metadata inherits that of the subject's latest version.
   const metadata = isImport
     ? normalizeSchemaMetadata(candidate.metadata)
     : withVersionNumber(candidate.metadata ?? state.versionsOf(subject).at(-1)?.metadata, version)
+  // A schema that is already registered in this context keeps its id. An import must not give an
+  // existing id to another schema.
   const sameIdCandidates = inContextOf(
     store,
     subject,

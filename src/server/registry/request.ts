@@ -91,6 +91,7 @@ export class RegistryRequest {
     return list.slice(offset, limit > 0 ? offset + limit : undefined)
   }
 
+  /** Returns a segment of the path, not counting a leading `/compatibility`. */
   #segment(index: number): string {
     return this.#segments[index + Number(this.#segments[0] === 'compatibility')] ?? ''
   }

@@ -39,6 +39,7 @@ export function settingOf(
   )
   const first: Setting =
     type === 'MODE' ? { mode: 'READWRITE' } : { compatibilityLevel: setup.compatibility }
+  // The narrower setting wins, unless a wider one has the mode READONLY_OVERRIDE.
   return layers.reduce<Setting>(
     (outer, own) => (outer['mode'] === 'READONLY_OVERRIDE' ? outer : { ...outer, ...own }),
     first,

@@ -33,6 +33,10 @@ export class RegistryStore {
    */
   #nextRead: Promise<string | undefined> | undefined
   #position: TopicPosition = { history: '', offset: 0n }
+  /**
+   * Whether `state` has everything that was committed at the last successful read, including this
+   * registry's own writes, so that it may be served while the topic cannot be read.
+   */
   #hasReachedEnd = false
 
   constructor(broker: BrokerCalls, setup: RegistrySetup) {
@@ -81,6 +85,8 @@ export class RegistryStore {
           throw storeError(error)
         })
       if (refusal !== undefined) throw new RegistryError('tooLarge', refusal)
+      // The write is committed but could not be read back, so the state is stale and must not be
+      // served.
       if ((await this.#read()) !== undefined) this.#hasReachedEnd = false
       return result
     })
@@ -99,6 +105,7 @@ export class RegistryStore {
       let [state, position] = [this.state, this.#position]
       for (;;) {
         const chunk = await this.#broker.read(position).catch(messageOf)
+        // A string is the reason why the topic cannot be read.
         if (typeof chunk === 'string') return chunk
         if (
           chunk.position.history !== position.history ||

@@ -48,6 +48,7 @@ export class RegistryTopic {
         advice`${kafkats('verify')} shows what is wrong with it`,
       )
     if (!this.#readOnly) return this.prepareWrite()
+    // `findLeaderReplica` returns a string with the reason if there is no leader.
     if (typeof findLeaderReplica(target, SCHEMAS_TOPIC, 0) !== 'string') return
     throw new InvalidArgumentError(
       `there are no schemas to serve, because the log directory has no ${SCHEMAS_PARTITION}`,
@@ -59,6 +60,8 @@ export class RegistryTopic {
 
   async prepareWrite(): Promise<void> {
     const target = this.#target
+    // `waitFor` tries again for as long as the callback returns a string, which says what is
+    // missing.
     const { config } = await waitFor(target, async (brokers) => {
       if (!target.image().topics.has(SCHEMAS_TOPIC) && brokers.length > 0) {
         const topic = newTopic(SCHEMAS_TOPIC, 1, new Map([['cleanup.policy', 'compact']]))
@@ -90,6 +93,8 @@ export class RegistryTopic {
       const leader = findLeaderReplica(this.#target, SCHEMAS_TOPIC, 0)
       if (typeof leader === 'string') return leader
       const { log, topicId, leaderEpoch } = leader.partition
+      // A new topic, leader epoch or log start offset makes the registry read the log again from
+      // its start.
       const history = `${topicId} ${leaderEpoch} ${log.logStartOffset}`
       const end = this.#readOnly ? log.logEndOffset : log.highWatermark
       if (history === from.history && from.offset <= end) return readChunk(log, from, end)
@@ -150,6 +155,7 @@ function readChunk(
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
     return {
+      // The next read skips the rest of the damaged segment.
       ...upTo(log.segments.find(({ baseOffset }) => baseOffset > next)?.baseOffset ?? end),
       damage: error.message,
     }

@@ -34,6 +34,7 @@ export function whenDeleted(
 ): Promise<readonly DeletionOutcome[]> {
   const awaited = deletions.map(({ partition, offset }) => {
     const reached = (now: Partition | ErrorName): DeletionOutcome => {
+      // A string is the error with which this broker has stopped serving the partition.
       if (typeof now === 'string') return { error: now, lowWatermark: -1n }
       const lowWatermark = now.followers?.lowWatermark ?? now.log.logStartOffset
       return { error: lowWatermark < offset ? 'REQUEST_TIMED_OUT' : 'NONE', lowWatermark }

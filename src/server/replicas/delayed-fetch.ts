@@ -42,6 +42,7 @@ export class DelayedFetch implements DelayedOperation {
     this.#partBytes = found.map(recordsBytes)
     for (const bytes of this.#partBytes) this.#bytes += bytes
     fetch.parts.forEach(({ partition }, index) => {
+      // A part without a log holds the error result of a partition that cannot be read.
       if ('log' in partition) this.#indexes.set(partition.key, index)
     })
     this.keys = [...this.#indexes.keys()]

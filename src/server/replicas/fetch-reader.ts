@@ -19,7 +19,10 @@ const FEW_ABORTED = 100
 /** A response that lists more aborted transactions is full, however few bytes its records take. */
 const MAX_ABORTED = 20_000
 
-/** One partition of a fetch: the partition to read, or the error result if it cannot be read. */
+/**
+ * One partition of a fetch: the partition to read, or the error result if it cannot be read. Only a
+ * `Partition` has a `log`, so `'log' in partition` tells them apart.
+ */
 export interface FetchPart {
   readonly target: FetchTarget
   readonly partition: Partition | ReadResult
@@ -137,6 +140,10 @@ export class FetchReader {
   readonly #fetch: Fetch
   #bytes = 0
   #abortedCount = 0
+  /**
+   * Whether the response should be sent whatever its size: a partition has an error, a diverging
+   * epoch or a preferred replica, or too many aborted transactions are listed.
+   */
   #isSettled = false
 
   constructor(replicas: ReplicaManager, fetch: Fetch) {

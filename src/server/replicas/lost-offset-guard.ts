@@ -58,6 +58,8 @@ export class LostOffsetGuard {
     if (fetchOffset < logStartOffset)
       return this.#refusal(request, { to: logStartOffset }) ?? readLog(request)
     const result = readLog(request)
+    // If the read has moved on to a later segment, the offsets that it has skipped may be lost, and
+    // not merely compacted.
     const to = result.data?.fetchOffset.segmentBaseOffset
     if (to === undefined || to <= fetchOffset) return result
     const from = partition.log.segments.findLast((it) => it.baseOffset <= fetchOffset)?.baseOffset
