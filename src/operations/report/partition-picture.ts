@@ -88,13 +88,13 @@ export interface PartitionPicture {
 /**
  * Builds a picture from a partition's indexes and batch headers. Yields the number of bytes read so
  * far.
- *  @param options.maxBlocks the maximum number of segment blocks and of leader epochs
- *  @param options.watched the sums that were collected during `verify`, which save reading the
- *  headers again
- *  @param options.plainEnd the log end offset, if `verify` has found the log intact and without
- *  transactions, for {@link inspectOffsets}
- *  @param options.findings the findings of `verify`. Those in the partition's log become damage
- *  marks.
+ * @param options.maxBlocks the maximum number of segment blocks and of leader epochs
+ * @param options.watched the sums that were collected during `verify`, which save reading the
+ * headers again
+ * @param options.plainEnd the log end offset, if `verify` has found the log intact and without
+ * transactions, for {@link inspectOffsets}
+ * @param options.findings the findings of `verify`. Those in the partition's log become damage
+ * marks.
  */
 export function* partitionPicture(
   fs: FileSystem,

@@ -44,6 +44,8 @@ export async function statsOf(
   const ahead = threads > 1 ? new SumsAhead({ logs, countsKeys }, threads) : undefined
   try {
     const walkOptions = ahead === undefined ? options : besideWorkers(options, ahead.tasks)
+    // `planned` is undefined when a partition is read again because it has changed. The workers'
+    // sums are then not used.
     const { results, ...rest } = await sumEachPartition(
       source,
       all,

@@ -46,7 +46,8 @@ export class SumsAhead extends WorkAhead {
   *sumsOf(fs: FileSystem, log: string): Generator<number, StatsState | undefined, void> {
     const state = yield* this.tasks.waitFor(this.#indexes.get(log))
     // A worker opens the log by its name, so its sums count only if that name still leads to the
-    // file that the command has listed.
+    // file that the command has listed. `fs` shows the file as it was listed, and `unlisted(fs)` as
+    // it is now.
     return fs.stat(log)?.inode === unlisted(fs).stat(log)?.inode ? state : undefined
   }
 }

@@ -355,6 +355,8 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
   const { maxTimestamp } = batch
   const isAppendTime = batch.timestampType === 'LogAppendTime'
   const first = baseTimestamp < 0n ? baseTimestamp : baseTimestamp + BigInt(minTimestampDelta)
+  // The base timestamp is not a record's time with LogAppendTime, or once the cleaner has put the
+  // delete horizon there. The largest timestamp then stands in for the earliest.
   sums.addTimestamps(isAppendTime || batch.hasDeleteHorizon ? maxTimestamp : first, maxTimestamp)
 }
 

@@ -86,6 +86,9 @@ export interface StreamSelection {
  */
 export function planStream(partition: PartitionPath, selection: StreamSelection = {}): StreamPlan {
   let close = (): void => undefined
+  // This runs again if a broker changes the partition meanwhile, so it first releases the files of
+  // the earlier plan. `seeLogs` records the status of all logs, so that a later replacement or
+  // truncation is noticed.
   const planned = (listed: ListedPartition): StreamPlan => {
     close()
     const { fs } = listed
@@ -97,6 +100,8 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
       plan.ranges.map(({ path }) => basename(path)),
     )
     const { path = '', position = 0, length = 0 } = plan.ranges.at(-1) ?? {}
+    // The active segment may change beyond the planned bytes, as when its preallocated space is
+    // trimmed.
     if (basename(path) === fs.logNames.at(-1)) fs.needOnly(basename(path), position + length)
     return { ...plan, close }
   }
@@ -145,12 +150,15 @@ function planOnce(
   const context = readOnlyContext(fs, dir)
   const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)
+  // There is nothing to send, but the plan still says whether the log ends in damage or inside a
+  // batch.
   if (start === undefined || offset >= logEndOffset) {
     return {
       ...nothing,
       ...endOf(context, segment ?? segmentBases(context.fs, context.dir).at(-1)),
     }
   }
+  // Damage or an incomplete batch comes before the first batch to send.
   if ('end' in start) return { ...nothing, end: start.end }
 
   const limit = maxBytes === undefined ? Infinity : Math.max(maxBytes, start.sizeInBytes)
@@ -196,6 +204,8 @@ function planOnce(
 export function streamTargetOf(source: Source): NamedLog {
   const logs = source.wholeLogs()
   const [only] = logs
+  // A log directory is refused even if it has a single partition, unless the user has selected a
+  // topic or picked the segment files.
   const isOne = !source.isList || source.topic !== undefined || only?.partition.isChosen === true
   if (only !== undefined && logs.length === 1 && isOne) return only
   const [file = ''] = source.paths

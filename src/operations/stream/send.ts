@@ -162,6 +162,7 @@ async function resolveMethod(
     return method
   }
   const isWorthIt = plan.bytes >= SENDFILE_FROM_BYTES && (await canSendfile())
+  // Only a socket has the property `connecting`.
   return isWorthIt && 'connecting' in to ? 'sendfile' : 'copy'
 }
 

@@ -65,6 +65,8 @@ export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
   const isFromBatches = !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const { result: found, damage } = inspectToEnd(partition, (log) => {
     const last = log.segments.at(-1)
+    // `untrimmedEnd` is set if the log was opened with the last entry of an index that its writer
+    // has not trimmed, as after a crash.
     if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, logDir)) {
       const range = { read: 'headers', end: last.size, isFollowed: () => false } as const
       const end = walkToEndSync(walkSegment(last.file, range, () => undefined))

@@ -167,6 +167,7 @@ async function verifiedInfoOf(
   const worst = ['fatal', 'error', 'warning'].flatMap((severity) =>
     list.findings.filter((finding) => finding.severity === severity),
   )
+  // A problem that `verify` has found too is listed only once, as its finding.
   const known = info.problems.filter(
     (problem) => !worst.some(({ message }) => source.toDisplayText(message) === problem),
   )
@@ -197,6 +198,8 @@ export function infoOf(
   now = BigInt(Date.now()),
   quote: Quote = shellQuoted,
 ): PathInfo {
+  // `only` is the single partition or file to describe, and undefined if a whole node or cluster is
+  // described.
   const [only] = source.isList
     ? []
     : source

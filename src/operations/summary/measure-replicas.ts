@@ -208,6 +208,8 @@ function isOnlyForMetadata(
   if (state === undefined || nodeId === undefined) return false
   if (partitions.length === 0 || partitions.some(({ topic }) => topic !== METADATA_TOPIC))
     return false
+  // The directory has only the metadata log. A node that is not among the brokers is a controller,
+  // and a broker registers only the directories in `log.dirs`.
   if (!brokerIds.has(nodeId)) return brokerIds.size > 0
   const registered = state.brokers.get(nodeId)?.logDirs ?? []
   const { directoryId } = logDirectoryAt(fs, dir).meta ?? {}

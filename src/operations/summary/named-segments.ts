@@ -69,6 +69,8 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
   const { fs } = source
   const errors: KafkatsError[] = []
   const byDir = new Map<string, NamedSegments>()
+  // This adds all segments of a partition, or only that of `file`. It returns false if there is no
+  // segment.
   const add = (path: PartitionPath, file?: FilePath): boolean => {
     const known = byDir.get(path.displayPath)
     if (known?.isWhole === true) return true
@@ -97,6 +99,8 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
         ? (collectDataError(errors, () => add(path)) ?? true)
         : add(path, found.kind === 'file' ? found : undefined)
     const empty = partitionsAt(found).filter((path) => !addOne(path))
+    // A partition or file that was named must have a segment. A log directory is refused only if
+    // none of its partitions has one.
     const [lacking] = !isLogDir ? empty : empty.length === partitionsAt(found).length ? [found] : []
     if (lacking !== undefined)
       throw new NotAPartitionError(`${lacking.displayPath} has no segments`, {
@@ -153,6 +157,8 @@ export async function sumEachPartition<R>(
         listed: ListedPartition,
       ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
         const { fs, displayPath } = listed
+        // A different listing means that the partition has changed, so its segments are listed and
+        // measured again.
         const isPlanned = listed === partition
         const segments = isPlanned
           ? each.segments

@@ -76,6 +76,7 @@ export function inspectOffsets(
 ): InspectedOffsets {
   const sound = timestamp === undefined ? openSoundLog(partition) : undefined
   sound?.close()
+  // No transaction is open, so the last stable offset equals the high watermark.
   if (sound?.isStable(plainEnd) === true) {
     const { logStartOffset, highWatermark, logEndOffset } = sound
     const result = { logStartOffset, highWatermark, lastStableOffset: highWatermark, logEndOffset }
@@ -101,8 +102,10 @@ function recheckTimeLookup(
   const search = (time: bigint): TimeSearchResult =>
     searchTime(readOnlyContext(fs, dir), time, { startOffset })
   if (result.found === undefined || timestamp === undefined) return { result }
+  // For the largest timestamp the answer stays, and the search only looks for damage.
   if (timestamp === MAX_TIMESTAMP)
     return { result, damage: search(result.found?.timestamp ?? 0n).damage?.error }
+  // The other negative timestamps stand for the start and the end of the log, which need no search.
   if (timestamp < 0n) return { result }
   const { found, gaps, damage } = search(timestamp)
   const answer =
@@ -120,6 +123,7 @@ export function offsetsInspector(
   source: Source,
   timestamp: bigint | undefined,
 ): (partition: PartitionPath) => InspectedOffsets {
+  // The map leads from the directory of each single file to the log that the files form together.
   const logs = new Map(
     source
       .joinedLogs()

@@ -32,6 +32,8 @@ export function rowNamer(source: Source, dirs: readonly string[]): (dir: string)
 export function labelled<T extends RowName>(rows: readonly T[]): T[] {
   const paths = rows.map(({ directory, partition }) => (directory ?? partition).split(sep))
   const [first = []] = paths
+  // A label begins at the first component in which the paths differ, but keeps at least the last
+  // two.
   const from = first.findIndex((name, i) =>
     paths.some((path) => path[i] !== name || i >= path.length - 2),
   )

@@ -55,11 +55,16 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { fs, dir, node, keptStartOffset } = partition
   if (partition.origin.remotePart !== undefined) return undefined
   const missing = bestEffort(() => new MissingOffsets(partition))
+  // `expected` holds what the finder has read about the log. It is reused only if it was read
+  // through the partition's own file system.
   if (missing?.expected.fs !== fs) return undefined
   const { logDirState: state, bases, snapshots } = missing.expected
   const [firstBase = -1n] = bases
+  // A log without segments, or with two of the same base offset, is unusual.
   if (firstBase < 0n || new Set(bases).size < bases.length) return undefined
   if (remoteOffsetsOf(node, dir, firstBase) !== undefined) return undefined
+  // `keptStartOffset` overrides the checkpointed log start offset, as when other replicas show a
+  // later one.
   const logStartOffset = highest(
     firstBase,
     state ? (keptStartOffset ?? state.logStartOffset) : missing.expected.logStartOffset,
@@ -87,6 +92,8 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const isStable = (plainEnd = -1n): boolean => {
     if (logStartOffset >= logEndOffset) return logStartOffset === logEndOffset
     const newest = snapshots.findLast((offset) => offset <= logEndOffset)
+    // A transaction may have begun after an older snapshot, unless the caller has found none below
+    // the high watermark.
     if (newest !== logEndOffset && plainEnd < highWatermark) return false
     if (newest === undefined) return true
     const name = snapshotFileName(newest)
@@ -119,6 +126,8 @@ function soundEndOf(segment: LogSegment): SoundEnd | undefined {
     return true
   })
   if (logEndOffset === undefined) return undefined
+  // The last offset of an empty index is the base offset, which in an empty segment equals the log
+  // end offset.
   const isPastIndex = offsetIndex.lastOffset < logEndOffset + (size === 0 ? 1n : 0n)
   return isPastIndex ? { logEndOffset, lastPlainOffset } : undefined
 }

@@ -147,11 +147,13 @@ export interface KnownCount {
 /** One partition's contribution to the row of its topic. */
 interface PartitionSums extends KnownCount, Pick<PartitionPath, 'node' | 'dir'> {
   readonly bytes: number
+  /** Whether the fast path of operations/summary/sound-log.ts could open the log. */
   readonly isSound: boolean
   readonly segments: number
   readonly leaderEpoch: number
   readonly firstBase: bigint | undefined
   readonly errors: readonly KafkatsError[]
+  /** The ranges of offsets that are missing from the log. */
   readonly absences: readonly Absence[]
 }
 
@@ -222,6 +224,8 @@ export function* summarizeTopics(
         if (!(problem instanceof KafkatsError)) throw problem
         errors.push(problem)
       }
+      // A partition that cannot be read still counts in its topic's row. Only one that was deleted
+      // meanwhile does not.
       remaining.push(partition)
     }
     if (remaining.length > 0)

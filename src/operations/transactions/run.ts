@@ -1,6 +1,13 @@
 /**
  * The work of the `transactions` command on a partition directory. It finds the open and the
- * completed transactions, and what holds back the last stable offset.
+ * completed transactions, and the holder: what holds back the last stable offset.
+ *
+ * There are two sources. The producer state at the log's end gives the open transactions, and is
+ * all that {@link transactionStateWithoutScan} reads. Only a scan of all batches gives the
+ * completed ones, which {@link readTransactions} adds.
+ *
+ * The imported `inspectLog` runs a function on a read-only `Log`, and `inspectToEnd` also returns
+ * any damage in its last batches.
  */
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -25,7 +32,10 @@ export interface OpenTransaction {
   /** The time of the producer's last write, in milliseconds. */
   readonly lastTimestamp: bigint
   /**
-   * The producer's state in the log directory's `__transaction_state`, or null if that lacks it.
+   * The producer's state in the log directory's `__transaction_state`. It is null if that lacks the
+   * producer, and also if it was not looked up. Only the `open` list of a
+   * {@link TransactionOverview} has it looked up, so it is always null in a holder and in the
+   * result of {@link transactionStateWithoutScan}.
    */
   readonly coordinator: CoordinatorView | null
   /**
@@ -57,6 +67,7 @@ export interface TransactionOverview {
   readonly holder: StableOffsetHolder
   /** The error, if the log ends inside a batch and no process is writing it. */
   readonly tornTail: KafkatsError | undefined
+  /** The transactions whose outcome is unknown, because their marker may be among lost offsets. */
   readonly doubts: readonly TransactionInDoubt[]
   /** The offsets that are missing between segments. */
   readonly gaps: readonly OffsetSpan[]
@@ -97,13 +108,20 @@ export function* readTransactions(
   return { ...sums.overview(), tornTail, gaps }
 }
 
-/** Follows the transactions through all batches of a partition, which must be added in order. */
+/**
+ * Follows the transactions through all batches of a partition, which must be added in order. It
+ * passes each completed transaction to a callback, and gives the overview at the end.
+ */
 export class TransactionSums {
   readonly #fs: FileSystem
   readonly #partition: PartitionPath
   readonly #onCompleted: (transaction: CompletedTransaction) => void
   readonly #outcomes: TransactionOutcomes
   #knownState: LogEndState | undefined
+  /**
+   * The completed transaction that begins at the last stable offset. It is the holder if its marker
+   * is not below the high watermark yet.
+   */
   #unreplicated: CompletedTransaction | undefined
 
   /** @param state the state at the log's end. By default it is read when it is first needed. */
@@ -129,6 +147,8 @@ export class TransactionSums {
   add(header: Batch, reader: Pick<PartitionWalk, 'whole'>): void {
     const batch = header.isControl ? reader.whole(header) : header
     if (batch.isControl) batch.ensureValid()
+    // A transaction whose marker was lost before this batch counts as completed only if its outcome
+    // is proven. The others are among the `doubts`.
     for (const lost of this.#outcomes.lostBefore(batch)) {
       const { producerId, firstOffset, lastOffset, outcome, isInDoubt } = lost
       if (!isInDoubt)
@@ -139,14 +159,21 @@ export class TransactionSums {
   }
 
   #complete(transaction: CompletedTransaction): void {
+    // A transaction that ended below the log start offset is no longer part of the log.
     if (transaction.lastOffset < this.#state.logStartOffset) return
     if (transaction.firstOffset === this.#state.lastStableOffset) this.#unreplicated = transaction
     this.#onCompleted(transaction)
   }
 
+  /**
+   * Returns the overview after the last batch, with the coordinator's state of each open
+   * transaction.
+   */
   overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
     const [partition, state] = [this.#partition, this.#state]
     const { lastStableOffset, holder = unreplicatedHolder(this.#unreplicated) } = state
+    // `#fs` may be a listing that shows this partition as it was when the command began. `unlisted`
+    // returns the file system below it, from which `__transaction_state` is read.
     const views = coordinatorViews(unlisted(this.#fs), partition, state.open)
     const markers =
       state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
@@ -154,6 +181,8 @@ export class TransactionSums {
       const view = views?.get(each.producerId) ?? null
       const markerOffset = markers?.get(each.producerId)
       if (markerOffset === undefined) return { ...each, coordinator: view }
+      // The log has the transaction's marker, so it does not hang, and only the producer state is
+      // wrong.
       return { ...each, coordinator: view && { ...view, isHanging: false }, markerOffset }
     })
     return { lastStableOffset, open, holder, doubts: this.#outcomes.doubts }
@@ -206,6 +235,10 @@ export interface PartitionTransactionState extends Pick<
   readonly hasCompleted: boolean
 }
 
+/**
+ * Returns a partition's open transactions from its producer state alone. It does not scan the log
+ * or look up the coordinators.
+ */
 export function transactionState(partition: PartitionPath): Inspected<PartitionTransactionState> {
   const { result, damage } = inspectState(partition)
   const { lastStableOffset, open, holder = unreplicatedHolder(undefined), hasCompleted } = result
@@ -216,6 +249,7 @@ function unreplicatedHolder(transaction: CompletedTransaction | undefined): Stab
   return { kind: 'unreplicated', transaction }
 }
 
+/** The offsets of a log, and the transactions that its producer state shows at the log's end. */
 interface LogEndState extends Pick<
   PartitionTransactionState,
   'hasCompleted' | 'lastStableOffset' | 'open'
@@ -226,6 +260,9 @@ interface LogEndState extends Pick<
   readonly holder: StableOffsetHolder | undefined
 }
 
+/**
+ * Opens a partition's log and returns its {@link LogEndState}, with any damage in its last batches.
+ */
 function inspectState(partition: PartitionPath): Inspected<LogEndState> {
   return inspectToEnd(partition, (log) => {
     // A running broker checkpoints the high watermark only every few seconds, so it is taken to be
@@ -236,6 +273,7 @@ function inspectState(partition: PartitionPath): Inspected<LogEndState> {
   })
 }
 
+/** Takes the {@link LogEndState} from a log that is already open. */
 function stateOf(log: Log): LogEndState {
   const { producerState, logStartOffset, logEndOffset, lastStableOffset } = log
   const open = producerState.ongoingTransactions().map(({ producerId, firstOffset }) => {
@@ -245,6 +283,7 @@ function stateOf(log: Log): LogEndState {
       producerEpoch: entry?.producerEpoch ?? -1,
       firstOffset,
       lastTimestamp: entry?.lastTimestamp ?? -1n,
+      // The coordinator is not looked up here. `TransactionTracker.overview` does that.
       coordinator: null,
     }
   })
@@ -260,10 +299,16 @@ function holderIn(log: Log, oldest: OpenTransaction | undefined): StableOffsetHo
   if (lastStableOffset === highWatermark) {
     return { kind: highWatermark === logEndOffset ? 'log-end' : 'high-watermark' }
   }
+  // No open transaction explains the last stable offset, so a completed one holds it, whose marker
+  // is not below the high watermark yet.
   if (oldest === undefined || oldest.firstOffset > lastStableOffset) return undefined
   return { kind: 'open', transaction: oldest, since: firstTimestamp(log, oldest) }
 }
 
+/**
+ * Returns the timestamp of a transaction's first record, or undefined if that is no longer in the
+ * log.
+ */
 function firstTimestamp(
   log: Log,
   { firstOffset, producerId }: OpenTransaction,
