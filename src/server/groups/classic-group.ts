@@ -62,7 +62,7 @@ class Roster {
   /** The support for each protocol, by the protocol's name. */
   readonly supporters = new ChurnedMap<string, Support>()
   /**
-   * The entries of `supporters` that a member counts towards, keyed by the member's array of
+   * The entries of `supportByName` that a member counts towards, keyed by the member's array of
    * protocols. This avoids lookups by name: thousands of members may be removed at once, and long
    * names are slow to look up.
    */

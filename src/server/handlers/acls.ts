@@ -83,6 +83,7 @@ function matches(entry: AccessControlEntryRecord, filter: DescribeAclsRequest): 
     hostFilter,
   } = filter
   const isAny = (asked: number, own: number): boolean => asked === ANY || asked === own
+  // The pattern type MATCH also finds the prefixed and wildcard ACLs that apply to the name.
   const isNamed =
     name === null ||
     name === entry.resourceName ||
@@ -148,6 +149,7 @@ export function createAclsHandler({ authorizer, metadata }: AdminServices): ApiH
       })
       const valid = entries.filter((_, i) => faults[i] === undefined)
       const written = yield* changeAcls(metadata, authorizer, () => {
+        // An ACL that is repeated or exists already is not written again, and counts as created.
         const wanted = new Map(valid.map((entry) => [contentOf(entry), entry]))
         for (const entry of authorizer.entries) wanted.delete(contentOf(entry))
         return Array.from(wanted.values(), (entry) => ({ kind: 'add-acl', entry }))

@@ -38,6 +38,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         producerId,
         producerEpoch,
         partitions: new Map([[OFFSETS_TOPIC, new Set([groups.partitionFor(groupId)])]]),
+        // A client that sends this request does not use transaction version 2 (KIP-890).
         clientVersion: 0,
       })
       return refused(fencedError(error, apiVersion))

@@ -53,6 +53,8 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     }
     if (transaction.verifyOnly) {
       const answer = transactions.verifyPartitions(transactionalId, transaction)
+      // The answer is either one error for all partitions, or a test of whether a partition is in
+      // the transaction.
       if (typeof answer !== 'function') return results(topics, () => answer.error)
       return results(topics, (topic, partition) =>
         answer(topic.name, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE',
@@ -62,6 +64,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
       producerId: transaction.producerId,
       producerEpoch: transaction.producerEpoch,
       partitions: byName(topics),
+      // `clientVersion` is the level of `transaction.version` that the request implies (KIP-890).
       clientVersion: apiVersion >= BATCH_VERSION ? 2 : 0,
     })
     return results(topics, () => fencedError(error, apiVersion))

@@ -33,6 +33,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
     if (directory.failure !== undefined) return 'KAFKA_STORAGE_ERROR'
     const key = partitionKey(topic, partition)
     const isOpen = logs.logs.get(key)?.log.isOpen === true
+    // The request succeeds only if the log is in the named directory already.
     if (isOpen) return directory.logs.has(key) ? 'NONE' : 'POLICY_VIOLATION'
     const found = replicas.partition(topic, partition)
     if (typeof found !== 'string') return 'NONE'

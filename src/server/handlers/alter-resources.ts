@@ -77,6 +77,8 @@ export function* alterResources<
   const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
   const responses: ResourceResponse[] = []
   while (responses.length < resources.length) {
+    // The next chunk is chosen and decided inside the change, so it sees the current configs. A
+    // decision with `changes` gets the outcome of the write, and any other is already the answer.
     let chunk: { resource: RequestedResource<Config>; decision: Alteration | ApiError }[] = []
     const written = yield* services.configs.alter(() => {
       chunk = nextChunkOf(services, resources, responses.length).map((resource) => {

@@ -167,6 +167,8 @@ export function describeClientQuotasHandler({ metadata }: AdminServices): ApiHan
       const filter = filterOf(components)
       if ('errorCode' in filter) return { throttleTimeMs: 0, ...filter, entries: null }
       const all = metadata.image.clientQuotas
+      // A strict filter that fixes every name can match only one entity, which is looked up
+      // directly.
       const found =
         strict && isEntity(filter)
           ? [all.get(quotaKey(filter)) ?? []].flat()
@@ -185,6 +187,10 @@ export function describeClientQuotasHandler({ metadata }: AdminServices): ApiHan
   })
 }
 
+/**
+ * Converts the components of a request to a filter, which maps each entity type to a name, to null
+ * for the default entity, or to undefined for any name.
+ */
 function filterOf(components: readonly ComponentData[]): QuotaFilter | ApiError {
   const filter = new Map<string, string | null | undefined>()
   for (const { entityType: type, matchType, match } of components) {

@@ -57,7 +57,8 @@ export function* commitValidOffsets(
   commit: Commit,
 ): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
   // Start again if a topic is deleted during a pause, because its offsets must not be written after
-  // their tombstones.
+  // their tombstones. If the topics keep changing, a last attempt writes nothing and tells the
+  // client to retry.
   const answer = yield* retryIfChanged(
     topicIdsOf(metadata, input),
     () => attempt(metadata, input, commit),
@@ -116,6 +117,7 @@ function* attempt(
     const { name, topicId, partitions } = requestedTopic
     const topic = topicOf(image, input, requestedTopic)
     const isAllowed = rights.may('read', 'topic', topic?.name ?? name)
+    // This is the error for those of the topic's partitions whose offsets are not committed.
     const unknown =
       refused ??
       (byId && topic === undefined
@@ -127,7 +129,10 @@ function* attempt(
       name,
       topicId,
       unknown,
-      /** `at` is the partition's index in `known`, or undefined if its offset is not committed. */
+      /**
+       * `offsetIndex` is the partition's index in `validOffsets`, or undefined if its offset is not
+       * committed.
+       */
       partitions: partitions.map((each) => {
         const { partitionIndex } = each
         const isKnown = topic?.partitions[partitionIndex] !== undefined

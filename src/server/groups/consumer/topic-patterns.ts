@@ -104,6 +104,7 @@ export class TopicPatterns {
     const isCounted = !isPlain || topics.length > 0
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS + topics.length * QUICK_MS_PER_TOPIC }
     const answer = await thread.ask(request, limits, isCounted)
+    // A string means that the thread timed out or exited, and the slow thread then tries again.
     if (typeof answer !== 'string') return answer
     const late = await this.#slow.ask(request, { limitMs: this.#limitMs })
     return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
@@ -197,6 +198,8 @@ class PatternThread {
       const endAfter = (ms: number): void => {
         timers.push(setTimeout(() => end('it takes too long'), ms).unref())
       }
+      // The topics are posted in chunks. The limit `workMs` starts once the last chunk has been
+      // posted and the thread has reported that it is ready, in either order.
       let isAsked = false
       const begin = (): void => {
         if (isAsked && this.#isReady && workMs !== undefined) endAfter(workMs)
