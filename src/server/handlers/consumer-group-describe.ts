@@ -14,6 +14,7 @@ import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import { truncateLongName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
 
+/** The first version that reports which protocol each member uses. */
 const MEMBER_TYPE_VERSION = 1
 const MEMBER_TYPES = { classic: 0, consumer: 1 } as const
 

@@ -59,6 +59,9 @@ export function afterCoordinatorLog(
         const id = idOf(body as CoordinatorKeyFields) ?? ''
         const partition = id === '' ? undefined : coordinator.partitionFor(id)
         const bytes = RECORD_BYTES_PER_BYTE * context.requestBytes
+        // Up to three things must be waited for: the coordinator's log, the logs that get
+        // transaction markers, and a running sync. Each is undefined if there is nothing to wait
+        // for.
         const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
         const markers = TRANSACTION_ENDING_APIS.has(handler.api)
           ? transactions.prepareMarkers(id)

@@ -35,6 +35,7 @@ export function createPartitionsHandler(services: AdminServices): ApiHandler {
     writes: true,
     cost: { namesPartitions: true },
     *handle({ topics, validateOnly }, { rights }) {
+      // A topic that the request names more than once maps to undefined.
       const wanted = new Map<string, CreatePartitionsTopic | undefined>()
       for (const topic of topics) {
         wanted.set(topic.name, wanted.has(topic.name) ? undefined : topic)

@@ -30,6 +30,7 @@ import { int32Key } from '../../base/collections/safe-key.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 
 export const TOO_MANY_PARTITIONS = 'Excessively large number of partitions per request.'
+/** The partition count or replication factor with which a request asks for the broker's default. */
 const USE_DEFAULT = -1
 
 /** The layout and configs of a requested topic that has passed validation. */

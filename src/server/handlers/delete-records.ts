@@ -36,6 +36,8 @@ const UNKNOWN: DeletionOutcome = { error: 'UNKNOWN_SERVER_ERROR', lowWatermark: 
  * deleteRecordsOnLeader
  */
 export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerServices): ApiHandler {
+  // Deletes the records of one partition. The result is its final outcome, or a `Deletion`, which
+  // has an `offset`, if the followers must still be waited for.
   const remove = function* (
     topic: string,
     wanted: DeleteRecordsPartition,
@@ -72,6 +74,8 @@ export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerSer
         parts: readonly (DeletionOutcome | Deletion)[],
         deleted: readonly DeletionOutcome[],
       ): DeleteRecordsResponse => {
+        // `parts` has an entry for each partition of the request, and `deleted` has the outcome of
+        // each `Deletion` among them, both in order.
         const [outcomes, replicated] = [parts.values(), deleted.values()]
         const resultOf = ({ partitionIndex }: DeleteRecordsPartition): PartitionResult => {
           const part = outcomes.next().value
@@ -95,6 +99,8 @@ export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerSer
       }
       const deletions = parts.filter((part) => 'offset' in part)
       if (deletions.length === 0) return answer(parts, [])
+      // Release the request's buffer during the wait, and count the memory that the wait keeps
+      // instead.
       connection.releaseFrame(requestBytes + parts.length * WAITING_PARTITION_BYTES)
       return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((replicated) =>
         answer(parts, replicated),

@@ -81,6 +81,7 @@ function authorized(
     const name = given ?? metadata.image.topicsById.get(topicId)?.name
     if (name === undefined || rights.may('delete', 'topic', name)) return true
     const isVisible = rights.may('describe', 'topic', name)
+    // A missing topic that the client may describe passes, so that it is reported as unknown.
     if (isVisible && !metadata.image.topics.has(name)) return true
     responses.push(result(isVisible ? name : given, topicId, TOPIC_REFUSED))
     return false
@@ -127,6 +128,7 @@ function resolve(
     else if (topic === undefined) {
       const text = DEFAULT_MESSAGES.UNKNOWN_TOPIC_OR_PARTITION
       refuse(name, ZERO_UUID, apiError('UNKNOWN_TOPIC_OR_PARTITION', text))
+    // A topic that is named both by id and by name is not deleted.
     } else if (found.delete(topic) || ids.has(topic.topicId)) {
       const text = 'The provided topic name maps to an ID that was already supplied.'
       refuse(name, topic.topicId, apiError('INVALID_REQUEST', text))

@@ -17,12 +17,14 @@ import { mapStepByStep } from '../../base/concurrency/steps.ts'
  * in the state Dead.
  */
 const NOT_FOUND_VERSION = 6
+/** The first version that may ask for the authorized operations. */
 const OPERATIONS_VERSION = 3
 
 /** Kafka: core/server/KafkaApis.scala, handleDescribeGroupsRequest */
 export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
   const describe = (groupId: string, apiVersion: number): DescribedGroup => {
     const group = groups.describe(groupId)
+    // A group of the consumer protocol (`consumer`) is answered like one that does not exist.
     if (group === undefined || group === 'consumer') {
       const isError = apiVersion >= NOT_FOUND_VERSION
       return {

@@ -71,6 +71,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
         const known = producerStateOf(name, partitionIndex, rights)
         if ('errorCode' in known) partitions.push({ partitionIndex, ...known, activeProducers: [] })
         else {
+          // Start again if the table of producers is resized during a pause.
           const activeProducers = yield* retryIfChanged(
             () => [known.capacity],
             // The entries are not copied, because copies would take four times the size of the

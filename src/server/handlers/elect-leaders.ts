@@ -17,6 +17,7 @@ import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from '../services.ts'
 
 const ELECTION_TYPE_VERSION = 1
+/** The code of an unclean election. The only other type is the preferred election, with code 0. */
 const UNCLEAN = 1
 
 type Results = ElectLeadersResponse['replicaElectionResults']

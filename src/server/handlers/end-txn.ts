@@ -28,6 +28,7 @@ export function endTxnHandler({ transactions }: BrokerServices): ApiHandler {
         producerId: request.producerId,
         producerEpoch: request.producerEpoch,
         outcome: request.committed ? 'COMMIT' : 'ABORT',
+        // `clientVersion` is the level of `transaction.version` that the request implies.
         clientVersion: bumpsEpoch ? 2 : 0,
       })
       if ('error' in answer) {

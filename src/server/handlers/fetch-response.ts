@@ -67,6 +67,8 @@ export function* fetchResponse(
   // A small response is built without a pause, because retention could close its files during one.
   const isLarge = results.length > MANY_ELEMENTS
   if (isLarge) yield
+  // Measure the response before the session is updated, because a throttled consumer does not get
+  // it.
   if (fetch.follower === undefined && quotas.fetch.hasLimit(context)) {
     const responses = topicResponses(session, results, {
       answered: session.answeredBy(outcomesOf(results)),

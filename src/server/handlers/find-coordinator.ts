@@ -96,6 +96,8 @@ export function coordinatorHandler(
     let prepared: { readonly refusal: CoordinatorRefusal | undefined } | undefined
     const answerFor = function* (key: string): Steps<CoordinatorAnswer> {
       const found = lookUp(keyType, key, context)
+      // A result with a `host` is a coordinator, and not a refusal. Only the first one runs
+      // `prepare`.
       if ('host' in found && prepare !== undefined) {
         prepared ??= { refusal: yield* prepare(keyType === GROUP ? 'group' : 'transaction') }
         return answerOf(prepared.refusal ?? found)

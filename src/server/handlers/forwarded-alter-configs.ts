@@ -163,6 +163,8 @@ function* checkChanges(
             `Config value ${operation} is not allowed for config key: ${name}`,
           )
         }
+        // Only the appended items are validated. A subtraction adds none, so only its name is
+        // checked.
         added.set(name, isAppend ? (value ?? '') : '')
         break
       }

@@ -55,8 +55,10 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       transactionalId !== null ||
       rights.may('idempotentWrite', 'cluster') ||
       (yield* rights.mayToAny('write', 'topic'))
+    // `mayToAny` returns undefined if it could not reach a decision, and the client then retries.
     if (isProducer === undefined) return refused('COORDINATOR_LOAD_IN_PROGRESS')
     if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
+    // The producer id and the epoch must be given together, or not at all.
     if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
     try {
       yield* producerIds.reserve?.() ?? []

@@ -17,7 +17,9 @@ import { MAX_METADATA_BYTES } from '../groups/joins.ts'
 import { sizeOfProtocols } from '../groups/classic-member.ts'
 import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 
+/** The first version with a rebalance timeout. Before it, the session timeout is used. */
 const REBALANCE_TIMEOUT_VERSION = 1
+/** The first version whose response may have null as its protocol name. */
 const NULL_PROTOCOL_VERSION = 7
 const SKIP_ASSIGNMENT_VERSION = 9
 

@@ -181,6 +181,7 @@ function* lookup(
   if (timestamp < 0n && apiVersion < (SPECIAL_TARGETS.get(timestamp) ?? Infinity)) {
     return refused(wanted, 'UNSUPPORTED_VERSION')
   }
+  // Isolation level 1 is read_committed, whose last stable offset needs the producer state.
   if (request.isolationLevel === 1) yield* loadProducers(log)
   // Replicas and a debugging consumer (−2) see the log end, others the bound of their isolation level.
   const bound =
@@ -197,6 +198,8 @@ function* lookup(
     ...(apiVersion >= LEADER_EPOCH_VERSION && { leaderEpoch: epoch }),
   })
   if (
+    // A new leader whose high watermark has not caught up yet could report an offset that goes
+    // backwards, so consumers must retry (KIP-207).
     followers?.isHighWatermarkKnown === false &&
     request.replicaId === -1 &&
     timestamp !== EARLIEST

@@ -104,6 +104,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const { controllers } = topics
       const describeRequested = function* (): Steps<MetadataResponse> {
         const wanted = yield* distinctTopics(request.topics ?? [])
+        // Infinity stands for a request for which this broker creates no topic itself.
         const created =
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
         let createsHere = created <= MAX_NEW_PARTITIONS
@@ -122,6 +123,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
               rights,
             }),
           )
+          // Stop creating topics for a client that has gone, or that is leaving and has named many.
           if (connection.isClosed || (connection.leaving.aborted && found.length > FEW_ELEMENTS))
             createsHere = false
           yield

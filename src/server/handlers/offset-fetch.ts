@@ -65,6 +65,8 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     )
     const [visible, hidden] = yield* splitInSteps(wanted ?? [], isVisible)
     yield
+    // Before a large fetch, apply the offsets of ended transactions in steps, so that the fetch is
+    // short.
     if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     const fetched = rights.may('describe', 'group', groupId)
       ? yield* groups.fetchOffsetsInSteps(groupId, wanted && visible, requireStable, options.member)
@@ -76,6 +78,8 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
       const refusals = hidden.map((each) => ({ ...each, ...NO_OFFSET, error }) as const)
       return { topics: yield* byTopic(found.concat(refusals), apiVersion), error: 'NONE' }
     }
+    // `fetched` is an error for the whole group. Older versions can only repeat it for each
+    // partition.
     if (apiVersion >= GROUP_ERROR_VERSION) return { topics: [], error: fetched }
     const refused = (wanted ?? []).map((each) => ({ ...each, ...NO_OFFSET, error: fetched }))
     return { topics: yield* byTopic(refused, apiVersion), error: 'NONE' }
