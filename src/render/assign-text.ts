@@ -48,6 +48,8 @@ function rowsOf(step: SimulatedStep, width: number): string[][] {
   const topics = topicsOf(step)
   const ids = step.members.map(({ memberId }) => memberId)
   const names = [widthOf([HEAD[0], ...topics.keys()]), widthOf([HEAD[1], ...ids])]
+  // The map gets the width that the other three columns and their gaps leave, rounded down to whole
+  // ticks. A topic with more partitions continues in further rows.
   const room = names.reduce((rest, name) => rest - 2 - name, textWidth(width) - 2 - HEAD[3].length)
   const most = Math.max(NARROWEST_MAP, room - (room % TICK))
   const rows: string[][] = []

@@ -19,6 +19,10 @@ const STYLES = {
 
 export type Style = keyof typeof STYLES
 
+/**
+ * The mark for an ANSI code is the character with this number plus that code. {@link MARK} matches
+ * the codes up to 39.
+ */
 const FIRST_MARK = 0xdc00
 const MARK = /[\udc00-\udc27]/gu
 

@@ -21,8 +21,11 @@ export function consequencesAmong(
   const earlyEnds = new Set([...lostEnds, ...damagedEnds.map(normalizedPath)])
   const follows = ({ code, file, message }: Finding): boolean => {
     const path = normalizedPath(file)
+    // A producer snapshot or a leader epoch lies beyond the log end, because that end is damaged or
+    // lost.
     if (code === 'S2-beyond-log-end' || code === 'E2-start-beyond-end')
       return earlyEnds.has(dirname(path))
+    // An entry of the offset index has a wrong position, and its segment ends inside a batch.
     if (code === 'I5-position') return cutLogs.has(path.replace(/\.index$/, '.log'))
     if (code === 'K9-not-clean') return lostEnds.has(path)
     // All partitions share the checkpoint file, so only the start of the message names this

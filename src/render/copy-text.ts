@@ -51,6 +51,8 @@ export function incompleteText(
     const extent = nextOffset === null ? 'to its end' : `below offset ${nextOffset}`
     return `  ${escapeLine(partition)}: sent ${extent} (${plural(records, 'record')})`
   })
+  // The cluster has acknowledged these records, but they lie beyond the offsets in `sent`, so the
+  // command sends them again.
   const ahead = sent.reduce((rest, { records }) => rest - records, count)
   const again =
     ahead === 0

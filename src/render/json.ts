@@ -1,11 +1,11 @@
+/**
+ * JSON with int64 values as numbers that have all their digits: a bigint is written as digits, and
+ * an integer that a double cannot hold is read as a bigint.
+ */
 import { escapeData } from '../base/text/escape.ts'
 
 export { parseJsonExact } from '../base/text/exact-json.ts'
 
-/**
- * JSON with int64 values as numbers that have all their digits: a bigint is written as digits, and an integer that a
- * double cannot hold is read as a bigint.
- */
 
 /**
  * Like `JSON.stringify`, but writes bigints as digits, and escapes every character that a terminal

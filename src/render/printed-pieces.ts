@@ -36,6 +36,8 @@ function printMaker(job: PrintJob): MakeOutput {
       }
       text.clear()
     }
+    // `writeSome` stops early only when the buffer is full, so it is called again after each flush.
+    // Returning true tells `consume` to go on.
     const take = (writeSome: WriteSome): true => {
       for (; ; flush()) {
         records += writeSome(text, Infinity)

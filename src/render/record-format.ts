@@ -1,7 +1,8 @@
 /**
  * The output formats of the `read` command: text, NDJSON, kcat templates, and batch headers. A
  * format takes records either by the batch, or by the window, which is a buffer with the positions
- * of many records in it.
+ * of many records in it. "Loop" in a name means the fast path in WebAssembly
+ * (read/print/print-loop.ts).
  */
 import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -124,6 +125,8 @@ function recordLines(
   let next: NextView = () => undefined
   const writeSome: WriteSome = (out, most) => {
     let count = 0
+    // WebAssembly prints the window's records for as long as it accepts them, and TypeScript
+    // continues from there.
     while (inLoop !== undefined && window !== undefined && !isFull(out)) {
       const written = printRows(out, inLoop, window, most - count)
       if (written === 0) break
@@ -208,6 +211,7 @@ export function batchFormat({ encodings, label, isFiltered }: RecordFormatOption
     const lines = [...ndjsonFormat.batch(item, target, options)]
     return (out, most) => {
       const taken = lines.splice(0, most)
+      // `head` opens the JSON object, so the line's own opening brace is dropped.
       for (const line of taken) out.text(`${head}${line.toString().slice(1)}`)
       return taken.length
     }

@@ -77,6 +77,8 @@ function writeBytes(out: TextBuffer, range: ByteView, encoding: Encoding): void 
   const { source, start, end, length } = range
   if (encoding === 'utf8' && length >= 0 && length < LARGE_BYTES) {
     const before = out.length
+    // If the fast path gives up, its output is discarded. Bytes that are not UTF-8 are then escaped
+    // one by one, and UTF-8 with a character that needs an escape is converted to a string below.
     if (writeUtf8(out, source, start, end)) return
     out.truncate(before)
     if (!isUtf8(source.subarray(start, end))) {

@@ -67,6 +67,8 @@ export function restorePlanText(
 
 function groupPlanText(offsets: readonly RestoredOffset[]): string {
   if (offsets.some(({ outcome }) => outcome === 'has-members')) return 'left alone: it has members'
+  // The outcome `kept` means that the group was already at or beyond the restored offset, and stays
+  // there.
   const ahead = offsets.filter(
     ({ offset, offsetBefore, outcome }) => outcome === 'kept' && offsetBefore !== offset,
   ).length
@@ -95,9 +97,13 @@ export function restoredText(
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
   ]
   const advised = topics.filter((each) => retentionFlags(each) !== '')
+  // The topics fall into up to three groups: their retention would delete restored records (true),
+  // would not (0), or that is unknown (null).
   const advice = [
     ...Map.groupBy(advised, ({ expiringRecords: count }) => count && count > 0).values(),
   ]
+  // These topics have retention off, but no previous limits are known from which a command could be
+  // made.
   const unknown = topics.filter(
     (each) =>
       !each.hasSourceConfigs && each.config['retention.ms'] === '-1' && retentionFlags(each) === '',
@@ -122,6 +128,8 @@ function retentionLines(
   width: number,
 ): string[] {
   const namesOf = (own: readonly RestoredTopic[]): string[] => own.map(({ topic }) => topic)
+  // The previous limits are proposed only if they are known to delete nothing. Otherwise the user
+  // fills in placeholders.
   const flagsOf = (topic: RestoredTopic): string =>
     topic.expiringRecords === 0 ? retentionFlags(topic) : placeholderFlags(topic.retention)
   const commands = Array.from(Map.groupBy(topics, flagsOf), ([flags, own]) =>
@@ -152,6 +160,8 @@ function expiryText(topics: readonly RestoredTopic[]): string {
  */
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
   const added = pairsOf(retention)
+  // Null stands for the brokers' default. Returning to it is proposed only if the source's configs
+  // are known, because it might otherwise delete records that the topic used to keep.
   const deleted = Object.keys(retention).filter(
     (name) => hasSourceConfigs && retention[name] === null,
   )
@@ -170,6 +180,10 @@ export function damageText({ partition, firstOffset, lastOffset, message }: Rest
   return `${partition} lacks ${offsets}: ${message}`
 }
 
+/**
+ * Returns the configs as sorted `name=value` pairs, without those that are null for the brokers'
+ * default.
+ */
 function pairsOf(configs: RestoredTopic['retention']): string[] {
   return Object.entries(configs)
     .flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`))
@@ -180,6 +194,7 @@ function sumOf(topics: readonly RestoredTopic[], field: 'records' | 'recordsBefo
   return topics.flatMap(({ partitions }) => partitions).reduce((sum, each) => sum + each[field], 0)
 }
 
+/** Returns the number of the source's records that the cluster did not have before this run. */
 function toSend(topics: readonly RestoredTopic[]): number {
   return sumOf(topics, 'records') - sumOf(topics, 'recordsBefore')
 }

@@ -111,6 +111,8 @@ export function renderTable(input: TableInput): string {
   const drawn: string[] = []
   for (let at = 0; at === 0 || at < lines.length; at += LINES_AT_ONCE) {
     const piece = lines.slice(at, at + LINES_AT_ONCE)
+    // Only the first lines, which have the head, and lines with styles or non-ASCII text need
+    // cli-table3.
     if (at > 0 && piece.every((cells) => cells.every(isPlain)))
       drawn.push(...piece.map((cells) => padded(cells, widths, aligns)))
     else drawn.push(...draw(at === 0 ? titles : [], piece, widths, aligns))
@@ -239,6 +241,7 @@ function fit(
   return widths
 }
 
+/** Compares two costs by the first element in which they differ. */
 function compare(a: readonly number[], b: readonly number[]): number {
   const at = a.findIndex((each, i) => each !== b[i])
   return (a[at] ?? 0) - (b[at] ?? 0)

@@ -58,6 +58,10 @@ const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
   'K43-unknown-metadata',
 ] as const)
 
+/**
+ * The notes that may mean lost records, which {@link caveatsText} prints even in an output without
+ * notes.
+ */
 const POSSIBLE_LOSSES: ReadonlySet<FindingCode> = new Set([
   'N12-earlier-start',
   'N13-unexplained-gap',
@@ -121,6 +125,10 @@ export function countFindings(findings: readonly Finding[]): number {
   return findings.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
 
+/**
+ * Returns one text for notes that have the same code: the names of all their partitions if the code
+ * has such a wording, and otherwise the first note with the number of the others.
+ */
 function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'>): string {
   const [first, second] = notes
   if (first === undefined) return ''
@@ -128,6 +136,7 @@ function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'
   const ofAll = second && partitionsText(code, notes)
   if (ofAll !== undefined) return ofAll
   const path = shortPath(file, base)
+  // The path is left out if the message names it already.
   const place = path === '' || message.split(/[\s:;,]+/).includes(path) ? '' : `${path}: `
   const more = countFindings(notes) - 1
   return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`

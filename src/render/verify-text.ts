@@ -79,6 +79,8 @@ export function findingsText(
   const listed = result.findings.filter(
     ({ severity, code }) => isAtLeast(severity, least) && code !== FULL_DISK,
   )
+  // Without `verbose`, notes are only summarized, warnings that follow from other damage are
+  // hidden, and repeated warnings are folded into one.
   const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
   const inFull = listed.filter((finding) => !isShort(finding) && !hidden.has(finding))
@@ -326,6 +328,7 @@ function verdict(findings: readonly Finding[], color: boolean): string {
     info: of('info'),
   })
   const style = severity === 'info' ? 'green' : STYLES[severity]
+  // If all errors are about files that could not be read, no damage is known.
   const isUnread =
     severity === 'error' &&
     findings.every((each) => each.severity !== severity || each.code === UNREADABLE)

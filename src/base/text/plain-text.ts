@@ -31,6 +31,7 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
   const { length } = bytes
   let at = 0
   if (length >= WORDS_FROM_BYTES) {
+    // An Int32Array must begin at a multiple of 4, so the bytes before that are checked singly.
     const aligned = -bytes.byteOffset & 3
     const count = (length - aligned) >> 2
     const words = new Int32Array(bytes.buffer, bytes.byteOffset + aligned, count)
@@ -47,6 +48,7 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
 /** Whether all four bytes of a word satisfy {@link isPlainByte}. */
 export function isPlainWord(word: number, withQuotes: boolean): boolean {
   const backslash = word ^ BACKSLASHES
+  // If quotes are plain, the test for a backslash is simply repeated in place of theirs.
   const quote = withQuotes ? backslash : word ^ QUOTES
   // A carry or a borrow can mark a plain byte too, but it comes only from a byte that is not plain.
   const found =

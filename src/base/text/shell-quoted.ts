@@ -70,6 +70,8 @@ function cmdQuoted(word: string): string {
  * `\"` for the end, and act on what follows.
  */
 export function windowsQuoted(word: string): string {
+  // Backslashes are escapes only before a quote, so they are doubled there and before the closing
+  // quote.
   return `"${word.replace(/(?<!\\)(\\*)("|$)/g, '$1$1$2$2')}"`
 }
 

@@ -111,6 +111,8 @@ export class TextBuffer {
     const length = end - start
     let at = this.#reserve(length)
     const buffer = this.#buffer
+    // The way to copy depends on the size: `set` for a whole buffer, a loop for a short range of a
+    // buffer that has no DataView yet, `copy` for a long range, and otherwise steps of 16 bytes.
     if (length === source.length && length > FEW_BYTES) buffer.set(source, at)
     else if (length <= SHORT_BYTES && source !== this.#source) {
       for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
@@ -174,6 +176,7 @@ export class TextBuffer {
    */
   escaped(source: Buffer, start: number, end: number, { lengths, texts }: ByteEscapes): boolean {
     if (end - start >= LONG_BYTES) {
+      // 0x22 is the double quote, which counts as plain if this format does not escape it.
       const plainEnd = start + plainTextBytes(source.subarray(start, end), lengths[0x22] === 0)
       this.bytes(source, start, plainEnd)
       start = plainEnd
@@ -215,6 +218,7 @@ export class TextBuffer {
     } else this.#digits(value, decimalDigits(value))
   }
 
+  /** Appends exactly `digits` decimal digits, with leading zeros. */
   #digits(value: number, digits: number): void {
     const at = this.#reserve(digits)
     const buffer = this.#buffer
@@ -240,6 +244,7 @@ export class TextBuffer {
     if (whole === size) return
     this.byte(0x2e)
     this.#digits(millionths - whole * MILLION, 6)
+    // The trailing zeros of the fraction are dropped.
     while (this.#buffer[this.#length - 1] === 0x30) this.#length--
   }
 

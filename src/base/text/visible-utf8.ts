@@ -44,6 +44,7 @@ export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): num
       at += 2
       continue
     }
+    // The number of leading 1 bits in a character's first byte is its length in bytes.
     const length = Math.clz32(~first << 24)
     if (length < 2 || length > 4 || at + length > end) break
     let code = first & (0x7f >> length)

@@ -15,6 +15,7 @@ import {
   type BenchTableOptions,
 } from './layout.ts'
 
+/** The settings whose values are numbers of bytes. */
 const SIZES = ['size', 'recordSize', 'segmentSize', 'warmUpBytes']
 
 /**

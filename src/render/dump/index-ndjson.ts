@@ -26,6 +26,8 @@ export function* indexNdjson({
     const ofFile = check?.problems.filter((each) => each.type === type && each.entry === undefined)
     if (ofFile !== undefined && ofFile.length > 0) yield `${head}${invalid(ofFile)}}\n`
     if (!exists) continue
+    // A check lists only so many problems of an index. From this entry on, having no listed problem
+    // does not prove that an entry is valid, so such an entry gets no `valid`.
     const unlistedFrom = check?.unlistedFrom[type] ?? Infinity
     let n = 0
     for (const entry of entries(index)) {

@@ -200,6 +200,8 @@ function decodedText(
   const found = decodeInternalRecord(decoder, record)
   if (found.kind === 'record') {
     const { key, value } = found
+    // The records of the metadata log and of `__remote_log_metadata` have no key. They are called
+    // framed here, because their value begins with its type and version.
     if (key === undefined) return ` payload: ${value === null ? '' : framedText(value)}`
     const data = value === null ? '' : String(value.data)
     const printedData =
@@ -225,6 +227,10 @@ function decodedText(
 
 type Undecoded = Exclude<DecodedInternalRecord, { kind: 'record' }>
 
+/**
+ * Returns the message of Kafka's tool for a metadata record that cannot be decoded. `newer` is set
+ * if the record's version is too new.
+ */
 function framedFault(found: Undecoded): string {
   if (found.kind === 'unknown') {
     return `org.apache.kafka.common.errors.UnsupportedVersionException: Unknown metadata id ${found.typeId}`
@@ -233,6 +239,7 @@ function framedFault(found: Undecoded): string {
   return newer === undefined ? reason : `Failed to deserialize record with type ${newer.typeId}`
 }
 
+/** Like {@link framedFault}, for a coordinator's record, which has its type in its key. */
 function coordinatorFault(found: Undecoded): string {
   if (found.kind === 'unknown') return ''
   const { newer, reason } = found
@@ -273,6 +280,8 @@ function* messageChecks(batch: LegacyBatch): Generator<MessageCheck, undefined, 
     magic,
     place,
   })
+  // Each message has an offset of 8 bytes, a size of 4 and a CRC of 4, which covers everything
+  // after it.
   for (let at = 0; bytes.length - at > 12;) {
     const end = at + 12 + bytes.readInt32BE(at + 8)
     const message = bytes.subarray(at, end)

@@ -101,6 +101,8 @@ const RECORD_INDENT = ' '.repeat(4)
 const DATA_INDENT = ' '.repeat(6)
 
 function batchLines({ batch, position, valid, misplaced }: DumpedBatch): string {
+  // The header of magic 0 or 1 has only the last offset, and a damaged batch is not decompressed to
+  // find the first.
   const base = batch.magic < 2 && !valid ? batch.lastOffset : batch.baseOffset
   const line = columns(BATCH_WIDTHS, [
     position,

@@ -116,6 +116,7 @@ function shortFindings(findings: readonly RepairFinding[], width: number): strin
       }
     },
   )
+  // A single line is not left out, because "and 1 more" would take as much room.
   const hidden = new Set(merged.filter(({ isElidable }) => isElidable).slice(2, -1))
   const [firstHidden] = hidden
   return merged.flatMap((finding) => {
@@ -181,6 +182,13 @@ function uncheckedLines({ uncheckedBelow }: RepairResult): string[] {
   ]
 }
 
+/**
+ * Returns the conclusion of a repair's text. `lost` are the offsets that were lost already, and
+ * whose loss the repair accepts. `lacking` are the lost offsets that no source of `recover --from`
+ * could supply.
+ *
+ * @param once returns a piece of advice in a list, which is empty if that advice was printed before
+ */
 function closingLines(
   {
     filesChanged,
@@ -210,6 +218,8 @@ function closingLines(
     const verb = dryRun === true ? 'would be' : count === 1n ? 'was' : 'were'
     lines.push(`${plural(count, 'lost offset')} ${verb} given up.`)
   }
+  // The repair makes only the routine changes of a broker's start. The log is called healthy only
+  // if all its batches were checked.
   if (lacking.length + lost.length === 0 && isStillDamaged !== true && !hasWork({ filesChanged }))
     lines.push(
       ...(uncheckedBelow === undefined
@@ -229,6 +239,8 @@ function closingLines(
       lines.push(`${records} would be lost; --from REPLICA or --salvage DIR saves them.`)
     }
   } else {
+    // If the log used to end below its start offset, the records were removed for that reason, and
+    // not because of damage.
     const isBelowStart = logEndOffsetBefore < logStartOffset
     const why = isBelowStart ? `the log begins at ${logStartOffset} now` : 'they followed damage'
     if (recordsRemoved > 0)

@@ -48,6 +48,9 @@ export function retentionText(
   const exceeding = new Set(
     [...passes, ...outcomes.filter((each) => 'excessBytes' in each)].map(topicOf),
   )
+  // A topic is not listed as within its limits if another of its partitions exceeds them.
+  // `excessBytes` marks a partition that is above `retention.bytes`, but has no whole segment to
+  // remove.
   const spared = outcomes
     .filter((each) => 'spared' in each)
     .filter(

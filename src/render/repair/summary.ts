@@ -49,6 +49,8 @@ function countsLine(results: readonly RepairResult[], failed: number): string {
   // A partition whose older batches were not checksummed cannot be called healthy, so it counts as
   // recovered.
   const recovered = routine.length - healthy
+  // These partitions have no file to truncate or rebuild, but are still damaged, or have a finding
+  // about a file that did not change.
   const others = results.length - worked - routine.length
   const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
   const counts = [

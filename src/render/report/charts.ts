@@ -1,4 +1,3 @@
-// The two d3 packages draw SVG without a DOM, so a report needs no script.
 import { shortList } from '../../base/text/short-list.ts'
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
@@ -20,11 +19,6 @@ import { type Html, markup } from './html.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { basename } from 'node:path'
 
-/**
- * Draws the SVG charts of the HTML page of the `report` command. Horizontal positions are
- * percentages and heights are pixels, so that a chart fits any width without distorting its text.
- * Each chart has a label that says in words what it shows.
- */
 
 const PERCENT = 100
 /**
@@ -129,7 +123,7 @@ const SEGMENT_TOP = 1
 const SEGMENT_HEIGHT = 30
 const DENSITY_TOP = 51
 const DENSITY_HEIGHT = 36
-/** The numbers of neighbouring cells that {@link readable} may merge into one. */
+/** The numbers of neighbouring cells that {@link mergedCells} may merge into one. */
 const CELL_GROUPS = [1, 2, 4, 5, 10, 20]
 /** The mean number of index entries that a merged cell should have at least. */
 const FEW_ENTRIES = 6

@@ -141,7 +141,10 @@ function sumsOf(partitions: readonly PartitionStates[]): string[] {
       `In ${namesOf(unreadable)}, ${plural(count, 'offset is', 'offsets are')} intact in no replica.`,
     )
   }
+  // An election is worth describing only if some partition has replicas, and they disagree.
   if (agreeing + gone.length < partitions.length) lines.push(lossLine(best.map(({ lost }) => lost)))
+  // The replicas are ranked with the best first. In these partitions the best is not complete,
+  // although another one is.
   const avoidable = partitions.filter(
     ({ replicas: [first, ...others] }) =>
       first?.state !== 'complete' && others.some(({ state }) => state === 'complete'),

@@ -103,6 +103,8 @@ export function matchHintText(
   { width, repairCommand }: { readonly width: number; readonly repairCommand: RepairCommandText },
 ): string {
   const leaders = new Set(pairs.map(({ leader }) => leader))
+  // A replica that is both a leader and a follower comes from a pair that is listed in both
+  // directions.
   const text = pairs.some(({ follower }) => leaders.has(follower))
     ? 'where the leader epochs do not tell which is the leader, run only one of the two commands. Each removes what has diverged, with a backup:'
     : 'to remove what has diverged from the replica with the latest leader epoch, with a backup:'

@@ -31,6 +31,7 @@ export function infoText(
     ([label, text]) =>
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
+  // If a disk is full, the first problem says so, and it is printed above everything else.
   const urgent = problems.slice(0, isDiskFull ? 1 : 0)
   const others = problems.slice(urgent.length)
   const parts = [

@@ -129,6 +129,10 @@ export function transactionsOverview(
   return `${parts.join('\n\n')}\n`
 }
 
+/**
+ * Whether a transaction holds the last stable offset back: one that is `open`, or an `unreplicated`
+ * one, which has ended, but whose marker is not below the high watermark yet.
+ */
 function isStableOffsetBlocked({ holder }: PartitionTransactionState): boolean {
   return holder.kind === 'open' || holder.kind === 'unreplicated'
 }

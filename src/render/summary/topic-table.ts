@@ -69,6 +69,7 @@ export function topicTable(topics: readonly ListedTopic[], options: TopicTableOp
     { ...stacked(all.first, all.last), title: 'first and last' },
     ...(hasSums && !isStacked ? [all.replicated] : []),
   ]
+  // The table is tried with all these columns, and then without the empty ones.
   const fitting = [columns, columns.filter(isUsed)].find(
     (each) => spanOf(each) - GAP.length <= width,
   )
@@ -136,6 +137,8 @@ function narrowLayoutsOf(all: Columns): readonly NarrowLayout[] {
         ]
       : []),
     layoutOf([...figures, first, last]),
+    // The last layouts show dates without times, and leave out more and more of the dispensable
+    // columns.
     ...[0, 1, 2, 3, 4].map((count) =>
       layoutOf([...figures, firstDay, lastDay], [], dispensable.slice(0, count)),
     ),

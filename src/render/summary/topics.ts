@@ -21,6 +21,8 @@ export function topicsText(
   const isCounted = topics.some(({ records }) => records !== null)
   const sums = topics.filter(({ replicatedBytes }) => replicatedBytes !== null)
   const isIncomplete = sums.some((each) => !each.isReplicatedBytesComplete)
+  // The size with all replicas is shown only if it is incomplete for some topic, or differs from
+  // that topic's `bytes`.
   const hasSums = isIncomplete || sums.some((each) => each.replicatedBytes !== each.bytes)
   const table = topicTable(topics, { hasSums, width, color })
   const settings = topics.flatMap(({ topic, settings: own }) =>

@@ -88,6 +88,8 @@ function remedies(
   dir: string,
   command: RepairCommandText,
 ): string[] {
+  // A transaction has a `markerOffset` if its marker is in the log, so that only the producer state
+  // has it open.
   if (open.some(({ markerOffset }) => markerOffset !== undefined)) {
     return [`${ENDED}\n  ${escapeLine(command('reindex', dir))}`]
   }
