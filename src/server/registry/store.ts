@@ -108,6 +108,8 @@ export class RegistryStore {
         // A string is the reason why the topic cannot be read.
         if (typeof chunk === 'string') return chunk
         if (
+          // The records that were applied may be gone, so the broker has answered from the start of
+          // the log.
           chunk.position.history !== position.history ||
           chunk.position.offset < position.offset
         ) {

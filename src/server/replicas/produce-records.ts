@@ -58,7 +58,10 @@ export function checkProducedRecords(
   }
 }
 
-/** The end of the batch at `start`; undefined if it is incomplete. */
+/**
+ * Returns the end of the batch at `start`, undefined if it is incomplete, or an error name if its
+ * size or magic value is invalid.
+ */
 function endOfBatch(records: Buffer | null, start: number): number | 'CORRUPT_MESSAGE' | undefined {
   if (records === null || records.length - start < LOG_OVERHEAD_BYTES) return undefined
   const size = int32At(records, start + SIZE_POSITION)

@@ -75,6 +75,8 @@ export class ProducerLimit {
     }
     const recent = this.#recentRefusals(log)
     if (recent === undefined || !isNew(log, producerId)) return undefined
+    // A new producer may not begin beyond its rejected batch, which it will send again. If the
+    // rejections were too many to track, it must begin at sequence 0.
     const highest =
       recent.sequences === undefined ? 0 : (recent.sequences.get(producerId) ?? Infinity)
     // Every client retries this error.
@@ -115,6 +117,7 @@ export class ProducerLimit {
     if (producerId < 0n) return true
     const known = log.producerState
     const isFull = isTransactional && known.ongoingCount >= MAX_OPEN_TRANSACTIONS
+    // At the limit of open transactions, only a producer that has one open may continue.
     if (isFull) return known.producer(producerId)?.currentTxnFirstOffset !== undefined
     if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
     const count = known.size + known.verificationCount

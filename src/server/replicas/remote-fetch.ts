@@ -58,6 +58,7 @@ function* withRecords(
   )
     return result
   try {
+    // A local file has a descriptor, and its records are sent from that.
     if (slice.file.fd >= 0) return result
     const records = unpooledBuffer(slice.length)
     const length = yield* withoutBlocking(() =>
@@ -90,6 +91,7 @@ function* allAborted(
   return [...indexed, ...straddling.filter((each) => !isListed(each))]
 }
 
+/** Wraps a function as a generator that never yields. */
 function* inOneStep<T>(work: () => T): Steps<T> {
   yield* []
   return work()

@@ -148,6 +148,7 @@ export class ReplicaAppender {
       try {
         return this.#budget.hold(log, this.#appendOnLoop(partition, records, quick))
       } catch (error) {
+        // A batch that has only looked cheap falls through to the worker thread below.
         if (!(error instanceof DecompressedTooLargeError)) throw error
       }
     }

@@ -82,7 +82,10 @@ export class ReplicaManager {
   readonly #appender: ReplicaAppender
   /** The last result of each lookup. It is reused until its log, leader epoch or role changes. */
   readonly #partitions = new Map<string, Partition>()
-  /** The partitions whose last append failed with an I/O error. */
+  /**
+   * The partitions whose last append failed with an I/O error, and whether that is a fault of the
+   * disk or of the machine (base/machine-failure.ts).
+   */
   readonly #unwritable = new Map<string, 'disk' | 'machine'>()
   readonly #onWritability: PartitionObserver
 
@@ -253,6 +256,8 @@ export class ReplicaManager {
       if (this.#unwritable.size > 0) while (log.isOpen && log.deleteOldSegments(some) > 0) yield
       return log.logStartOffset
     }
+    // The log is read-only, as on a full disk, so it cannot delete records itself. The log manager
+    // makes space, and may reopen the log.
     const start = offset === -1n ? log.highWatermark : offset
     if (start > log.highWatermark) {
       throw new OffsetOutOfRangeError(`${start} is above the high watermark`, { offset: start })

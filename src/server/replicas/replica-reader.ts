@@ -107,7 +107,7 @@ export function endOffsetForEpoch(
 
 /**
  * Compares a client's leader epoch with the partition's, and returns the error if they differ.
- * @param known the client's epoch; −1 if it knows none
+ * @param clientEpoch −1 if the client knows none
  */
 export function checkLeaderEpoch(known: number, leaderEpoch: number): ErrorName | undefined {
   if (known < 0 || known === leaderEpoch) return undefined

@@ -31,6 +31,8 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
     const message = `${dir} is the log directory of one broker, not the directory of a test cluster`
     throw new InvalidArgumentError(message, { file: dir, hint })
   }
+  // The highest number among the `brokerN` directories is the size of the earlier cluster, or 0 if
+  // there was none.
   const known = Math.max(0, ...names.map((name) => Number(/^broker(\d+)$/.exec(name)?.[1] ?? 0)))
   if (known > brokers) {
     throw new InvalidArgumentError(
@@ -57,8 +59,12 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
 export function checkRecovery(dir: string, brokers: number): void {
   const logDirs = Array.from({ length: brokers }, (_, i) => brokerDirectory(dir, i + 1))
   for (const logDir of logDirs.filter((each) => existsSync(each)))
+    // `planRecovery` rehearses the recovery in memory, with default topic configs. `permitOfStart`
+    // throws if that would cause a loss that needs the user's consent. Its result, the list of
+    // truncations that recovery may make, is not needed here.
     permitOfStart(logDir, planRecovery(logDir, { configOf: () => ({}) }), {
       acceptLoss: false,
+      // Kafka's recovery would remove the valid records that follow damage without asking.
       recoversAsKafka: false,
     })
 }

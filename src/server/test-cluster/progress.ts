@@ -28,6 +28,8 @@ export function pendingMetadata(controller: Controller, reachable: Reachable): s
   }
   for (const { topic, index, state } of replication.partitions()) {
     const led = reachable(state.leader)?.services.replicas.partition(topic.name, index)
+    // `led` is undefined if the leader is unreachable, and the name of an error if that broker does
+    // not serve the partition as its leader yet.
     if (led !== undefined && (typeof led === 'string' || led.leaderEpoch !== state.leaderEpoch)) {
       return `broker ${state.leader} does not lead ${topic.name}-${index} yet`
     }

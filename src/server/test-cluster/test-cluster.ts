@@ -280,6 +280,7 @@ export class TestCluster extends TestFunctions {
    */
   isolate(id: number): Promise<void> {
     return this.#operate(id, async () => {
+      // The call throws if the broker is stopped.
       this.broker(id)
       await this.#network.isolate(id)
       await this.#untilFenced(id, true)
@@ -493,6 +494,7 @@ export class TestCluster extends TestFunctions {
   #isAlive(id: number, brokerEpoch: bigint): boolean {
     const node = this.#nodes[id - 1]
     const isUp = node?.isUp === true && node.endedEpoch !== brokerEpoch
+    // While the cluster closes, no session expires, so stopping the brokers causes no elections.
     return this.#isClosed || (isUp && !this.#network.isIsolated(id))
   }
 

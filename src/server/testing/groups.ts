@@ -32,6 +32,8 @@ function findGroup(brokers: readonly BrokerServices[], groupId: string): FoundGr
     const { groups } = coordinator
     const classic = groups.describe(groupId)
     if (classic === undefined) return `there is no group ${inspect(groupId)}`
+    // A string is the name of an error: the group may use the consumer protocol, or have another
+    // coordinator.
     if (typeof classic === 'object') {
       const consumers = classic.protocolType === CONSUMER_PROTOCOL_TYPE ? classic.members : []
       const assignments = (): Assignment[] =>

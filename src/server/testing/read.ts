@@ -89,6 +89,10 @@ function* readInSteps(
   }
 }
 
+/**
+ * Calls `find` until it has a result, and yields each string that it returns, which says what is
+ * still missing.
+ */
 function* until<Found extends object | undefined>(
   find: () => Found | string,
 ): Generator<string, Found, void> {
