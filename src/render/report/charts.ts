@@ -1,3 +1,9 @@
+/**
+ * Draws the SVG charts of the HTML page of the `report` command. Horizontal positions are
+ * percentages and heights are pixels, so that a chart fits any width without distorting its text.
+ * Each chart has a label that says in words what it shows. The two d3 packages draw SVG without a
+ * DOM, so a report needs no script.
+ */
 import { shortList } from '../../base/text/short-list.ts'
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
