@@ -109,8 +109,9 @@ export class MirrorTopicSelection {
 
   /**
    * Returns a predicate for the selected topics.
-   * @throws InvalidArgumentError if an `--exclude-topic` pattern fails the check of
-   * {@link TopicPattern.refuseLeftOut} against the topics that remain selected
+   *
+   * @throws InvalidArgumentError if a topic stays selected that an `--exclude-topic` pattern would
+   * match as a shell's glob or in kcat, because the user probably meant it too
    */
   #chooser(
     catalog: Catalog,
@@ -126,8 +127,9 @@ export class MirrorTopicSelection {
 
   /**
    * Returns the topics that each name and expression matches, without the internal ones.
-   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}, also for a topic that is
-   * created later
+   *
+   * @throws InvalidArgumentError if a topic is not selected that a `--topic` pattern would match as
+   * a shell's glob or in kcat, even one that is created later
    */
   #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
     const ordinary = new Set(

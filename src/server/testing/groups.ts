@@ -32,8 +32,8 @@ function findGroup(brokers: readonly BrokerServices[], groupId: string): FoundGr
     const { groups } = coordinator
     const classic = groups.describe(groupId)
     if (classic === undefined) return `there is no group ${inspect(groupId)}`
-    // A string is the name of an error: the group may use the consumer protocol, or have another
-    // coordinator.
+    // An object describes a classic group. Otherwise the result is `'consumer'` for a group of the
+    // consumer protocol, or the name of an error, as from a broker that is not its coordinator.
     if (typeof classic === 'object') {
       const consumers = classic.protocolType === CONSUMER_PROTOCOL_TYPE ? classic.members : []
       const assignments = (): Assignment[] =>
