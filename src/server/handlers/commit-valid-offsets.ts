@@ -130,7 +130,7 @@ function* attempt(
       topicId,
       unknown,
       /**
-       * `offsetIndex` is the partition's index in `validOffsets`, or undefined if its offset is not
+       * `at` is the partition's index in `validOffsets`, or undefined if its offset is not
        * committed.
        */
       partitions: partitions.map((each) => {

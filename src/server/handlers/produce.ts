@@ -184,9 +184,12 @@ function* appendAll(
     checkProducer(services, part)
     const { partition, data, guard } = part
     if (part.result !== undefined || partition === undefined || data.records === null) continue
+    // With verification on, the log gets the part's guard, or `true` if the part has none.
     const options = { requireVerified: verification.isEnabled && (guard ?? true), maxBatchBytes }
     const records = withoutLongRest(data.records)
     const append = replicas.appendFromClient(partition, records, options, connection)
+    // The append is a function if the batch needs the worker thread and has not been started, a
+    // promise if it waits for the disk, and otherwise the result.
     if (typeof append === 'function') expensive.push([part, append])
     else if (append instanceof Promise) {
       // The failure is thrown below, some turns of the event loop later. It must not count as an

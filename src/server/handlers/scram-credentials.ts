@@ -61,7 +61,7 @@ const MECHANISMS: ReadonlyMap<number, ScramMechanism> = new Map(
   (Object.entries(SCRAM_TYPES) as [ScramMechanism, number][]).map(([name, type]) => [type, name]),
 )
 
-/** The decision for one user: the change to write, or the error. */
+/** The decision for one user: the change to write, which has a `kind`, or the error. */
 type Outcome = MetadataChange | ApiError
 
 /**
@@ -141,6 +141,10 @@ function inKafkaOrder(outcomes: ReadonlyMap<string, Outcome>): [user: string, ou
   return tables.flatMap((entries) => hashMapOrder(entries, ([user]) => javaStringHash(user)))
 }
 
+/**
+ * Returns the rank of an outcome in the response: 0 for a deletion, 1 for an upsertion, and 2 for
+ * an error.
+ */
 function tableOf(outcome: Outcome): 0 | 1 | 2 {
   if (!('kind' in outcome)) return 2
   return outcome.kind === 'set-scram-credential' && outcome.credential === undefined ? 0 : 1

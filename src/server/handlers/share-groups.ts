@@ -15,8 +15,11 @@ const MESSAGE = 'The version of API is not supported.'
 
 /**
  * Returns handlers that answer the admin requests of share groups (KIP-932) with
- * UNSUPPORTED_VERSION, as Kafka 4.1 does when the feature `share.version` is off. The APIs of share
- * consumers have no handler, because clients take their presence in ApiVersions for support.
+ * UNSUPPORTED_VERSION, as Kafka 4.1 does when the feature `share.version` is off.
+ *
+ * The APIs that share consumers use have no handler on purpose. ApiVersions lists every API that
+ * has a handler, and a client that finds these APIs in that list assumes that the broker supports
+ * share groups.
  *
  * Kafka: core/server/KafkaApis.scala, isShareGroupProtocolEnabled
  */

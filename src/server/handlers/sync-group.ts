@@ -9,6 +9,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { NO_ASSIGNMENT, type SyncAnswer } from '../groups/answers.ts'
 
+/** The first version in which a request must name the protocol type and the protocol. */
 const PROTOCOL_VERSION = 5
 
 /**

@@ -47,6 +47,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const unauthorized = authorizationError(request, rights)
       const loading = errorInVersion('COORDINATOR_LOAD_IN_PROGRESS', apiVersion)
       const asked = { topics: request.topics, byId, rights, refused: unauthorized, loading }
+      // The verdict is an error, or else the guard with which the offsets are appended.
       const verdict =
         unauthorized ??
         (yield* verify(services, { ...request, keptBytes: requestBytes }, apiVersion))

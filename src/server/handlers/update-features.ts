@@ -50,6 +50,7 @@ export function updateFeaturesHandler({ metadata, config }: AdminServices): ApiH
     const decide = (): readonly MetadataChange[] => {
       const minInsyncReplicas = config.topicDefaults['min.insync.replicas'] ?? '1'
       const changes = featureChanges(updates, metadata.image, minInsyncReplicas)
+      // `featureChanges` returns the changes, or a string with the reason why an update is invalid.
       if (typeof changes !== 'string') return validateOnly ? [] : changes
       const message = `The update failed for all features since the following feature had an error: ${changes}`
       refusal = apiError('INVALID_UPDATE_VERSION', message)

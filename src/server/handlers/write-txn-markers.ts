@@ -94,6 +94,7 @@ export function* writeAsLeader(
       whenReplicated(replicas, awaitingReplicas, REPLICATION_MS, context?.connection.signal),
     )
     const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
+    // These objects are already part of `results`, so this updates the response.
     for (const [i, pendingResult] of pendingResults.entries())
       pendingResult.errorCode = codeOf(errors[i])
   }

@@ -141,6 +141,8 @@ export class Interceptors {
         if (released.aborted) return released.reason as InterceptorDecision
         intervention = intervention.then
       }
+      // Older interceptors get the request only if this one passes it and `clear` has not removed
+      // them.
       if (intervention !== 'pass' || released.reason === 'pass') return intervention
     }
     return 'pass'
@@ -176,6 +178,7 @@ async function carryOut(
   }
   const answer = await handler.handle(readBody(), context, correlationId)
   if (decision === 'pass') return answer
+  // The decision is `close-after`: the request has been handled, and its response is dropped.
   if (typeof answer === 'object') answer.release?.()
   return 'close'
 }

@@ -70,6 +70,8 @@ export function checkedIntervention(api: ApiName, given: unknown): CheckedInterv
   if (typeof given === 'object' && ('delayMs' in given || 'error' in given)) {
     checkedOptions(given, 'the result of an interceptor', FIELDS, { action: 'did you mean then?' })
     const { delayMs = 0, error, then } = given as Record<string, unknown>
+    // `{ delayMs, error }` is short for `{ delayMs, then: { error } }`, so `error` and `then`
+    // exclude each other.
     const isAmbiguous = error !== undefined && then !== undefined
     if (!isAmbiguous && !Number.isNaN(Number(delayMs))) {
       if (!('delayMs' in given)) return { error: checkedError(api, error) }

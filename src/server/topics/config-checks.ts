@@ -150,6 +150,7 @@ function* brokerFault(
     const parsed = parseConfigValue(base, key, text)
     if ('error' in parsed) return parsed.error
   }
+  // Some configs can be set only for a single broker, and not as a default for all.
   const own = node === '' ? perBrokerFault(settings, values.keys()) : undefined
   const config = new BrokerConfig()
   config.useDynamic(() => values)
@@ -169,6 +170,7 @@ function rangeFault(values: Changes): string | undefined {
     const parsed = parseConfigValue(name, key, text)
     if ('error' in parsed) return parsed.error
   }
+  // A retention of 0 is invalid, although both -1 and 1 are valid.
   if (Number(values.get(RETENTION)) !== 0) return undefined
   return `requirement failed: ${RETENTION} must be unlimited (-1) or, greater than or equal to 1`
 }

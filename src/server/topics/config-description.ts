@@ -147,6 +147,7 @@ export class ConfigDescriber {
   #broker(name: string, synonyms: readonly ConfigSynonym[]): ConfigDescription {
     const kafka = kafkaSetting(this.#settings, name)
     const key = BROKER_CONFIGS.get(name)
+    // `key` is kafkats's own definition of the setting, and `kafka` is Kafka's.
     if (key === undefined && kafka !== undefined) return describeUnused(name, kafka, synonyms)
     // An unknown setting may be a secret.
     if (key === undefined) {
@@ -190,6 +191,8 @@ export class ConfigDescriber {
       CONFIG_SOURCES.fallback,
       (each) => (BROKER_CONFIGS.get(each) ?? this.#settings.get(each))?.defaultValue,
     )
+    // The list starts at the first value under the setting's own name, and is empty if there is
+    // none.
     const first = found.findIndex((synonym) => synonym.name === name)
     return first < 0 ? [] : found.slice(first)
   }

@@ -125,6 +125,7 @@ export class ConfigManager {
     for (const { resource } of alterations) {
       const { type, name } = resource
       const all = this.#metadata.image.topics.keys()
+      // A broker's configs are the defaults of all topics. Those of other resources affect no log.
       for (const topic of type === 'topic' ? [name] : type === 'broker' ? all : []) {
         this.#updateLogsOf(topic)
         yield

@@ -126,6 +126,8 @@ export class TopicManager {
     const { name, partitionCount } = change
     if (name === METADATA_TOPIC)
       throw new InvalidArgumentError(`${name} is the name of the metadata log; choose another`)
+    // The loop below repeats if the name is not free when the change's turn comes, because another
+    // request has created or begun to delete such a topic meanwhile.
     const isTaken = (): boolean => this.#metadata.image.topics.has(name)
     const isFree = (): boolean => !isTaken() && !this.#deletions.has(name)
     do {
@@ -194,6 +196,7 @@ export class TopicManager {
     if (prepared !== undefined) yield* awaitInSteps(prepared)
   }
 
+  /** Waits until the files of new logs are synced, and throws if a log has failed and closed. */
   *#whenDurable(topic: TopicImage, logs: readonly Log[]): Steps<void> {
     if (logs.length === 0 || !this.#exists(topic)) return
     yield* awaitInSteps(Promise.all(logs.flatMap(({ pending }) => pending ?? [])))
@@ -227,6 +230,7 @@ export class TopicManager {
   *ensureInternal(name: InternalTopic): Steps<void> {
     const lock = this.#creations.get(name) ?? new Semaphore()
     this.#creations.set(name, lock)
+    // The topic is in the metadata before its logs exist, so a held lock must be waited for too.
     if (lock.isFull || !this.#metadata.image.topics.has(name))
       yield* lock.hold(this.#createInternal(name))
   }
@@ -287,6 +291,7 @@ export class TopicManager {
       topic = this.#metadata.image.topicsById.get(topic.topicId) ?? topic
       return this.#exists(topic)
     }
+    // This counts the partitions, from 0 up, whose logs have been deleted early to free space.
     let emptied = 0
     for (;;) {
       try {
@@ -346,6 +351,10 @@ export class TopicManager {
     }
   }
 
+  /**
+   * Does the part of a deletion that follows the metadata change: deletes the logs, and runs
+   * `onDelete`.
+   */
   *#deleteRest(topic: TopicImage): Generator<void, void, void> {
     try {
       yield* this.#deleteLogs(topic, { from: 0, to: topic.partitions.length, sync: false })

@@ -132,6 +132,10 @@ export class TransactionCompletion {
       .catch(this.#onFailure)
   }
 
+  /**
+   * Handles the results of one attempt to write markers: completes the transaction, gives up if
+   * this coordinator is fenced, or schedules a retry.
+   */
   #written(job: Job, asked: MarkerPartitions, answers: readonly ErrorName[]): void {
     const { transaction } = job
     const { transactionalId } = transaction
@@ -157,6 +161,7 @@ export class TransactionCompletion {
       }
       errors.add(error)
     }
+    // Only the first failure of a transaction is reported.
     if (job.retryMs === FIRST_RETRY_MS) {
       this.#onFailure(
         stuckTransactionError(transaction, errors, 'is tried again until it is complete'),
@@ -184,8 +189,8 @@ export class TransactionCompletion {
   }
 
   /**
-   * Whether any transaction may still have to write a marker to the topic. It is false while
-   * markers are deferred.
+   * Whether any transaction may still have to write a marker to the topic. It is false while a test
+   * holds the markers back with {@link hold}.
    */
   isWritingTo(topic: string): boolean {
     if (this.#holds.size > 0) return false

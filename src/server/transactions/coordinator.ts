@@ -275,6 +275,8 @@ export class TransactionCoordinator {
     const known = this.#table.get(partition, transactionalId)
     const decision = addPartitions(known, request, this.#now)
     if ('error' in decision) return decision.error
+    // A decision without `next` changes nothing, because the transaction has these partitions
+    // already.
     if (!('next' in decision)) return 'NONE'
     const { partitions } = decision.next
     const isTooWide = partitions.size > MAX_TOPICS || partitionCount(partitions) > MAX_PARTITIONS
@@ -315,6 +317,7 @@ export class TransactionCoordinator {
     const known = this.#table.get(partition, transactionalId)
     const decision = this.#tryDecide(() => endTransaction(known, request, this.#transitionContext))
     if ('error' in decision) return decision
+    // The request is a retry of one that has already ended the transaction.
     if (!('next' in decision)) return producerAfter(decision.unchanged)
     return this.#prepare(partition, decision.next) ?? producerAfter(decision.next)
   }
@@ -508,11 +511,16 @@ export class TransactionCoordinator {
     }
   }
 
+  /**
+   * Aborts an open transaction with a higher epoch, which fences its producer. Returns the error,
+   * if any.
+   */
   #fence(partition: number, transaction: Transaction): ErrorName | undefined {
     const fenced = this.#tryDecide(() => fence(transaction, this.level, this.#transitionContext))
     return 'error' in fenced ? fenced.error : this.#prepare(partition, fenced)?.error
   }
 
+  /** Writes the Prepare record of a transaction, and starts writing its markers. */
   #prepare(partition: number, prepared: Transaction): Refused | undefined {
     const error = this.#writeTransition(partition, prepared)
     if (error !== undefined) return { error }
@@ -530,6 +538,7 @@ export class TransactionCoordinator {
     if (addedBytes > 0 && this.#table.bytes + addedBytes > this.#maxBytes) return 'POLICY_VIOLATION'
     if (addedBytes > 0 && this.#table.log.isTooLarge(partition, next))
       return coordinatorError('MESSAGE_TOO_LARGE')
+    // An Ongoing record must leave room for its Prepare record, or the transaction could never end.
     const spareBytes = next.state === 'Ongoing' ? PREPARE_BYTES : 0
     const error = this.#table.log.append(partition, transactionRecord(next, this.level), spareBytes)
     if (error === undefined) this.#table.set(partition, next)

@@ -101,6 +101,8 @@ export class TransactionMarkers {
    * done.
    */
   writeAll(partitions: MarkerPartitions, marker: Marker): ReturnType<WriteMarkers> {
+    // The markers are written without a pause only if they are few, the disk is not backed up, and
+    // all logs are open and ready.
     const areFew =
       partitions.length <= MARKERS_AT_ONCE &&
       partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OFFSETS_MARKERS_AT_ONCE &&
@@ -128,6 +130,7 @@ export class TransactionMarkers {
     for (const each of partitions) {
       yield this.#prepareOne(each)
       const written = this.write(each.topic, each.partition, marker)
+      // While many markers wait for the disk, this one must finish before the next is started.
       const waits = typeof written !== 'string' && this.#waitingCount > MANY_WAITING
       answers.push(waits ? yield* awaitInSteps(written) : written)
     }

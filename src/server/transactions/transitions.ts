@@ -120,6 +120,8 @@ export function initProducerId(
   const current = known ?? newTransaction(transactionalId, timeoutMs, context)
   const { producerEpoch, lastProducerEpoch } = current
   if (isPrepared(current)) return refused('CONCURRENT_TRANSACTIONS')
+  // The request passes if it names no producer, if the id is new, if it names the current producer
+  // id, or if it retries with the previous one, whose epochs were exhausted.
   const isKnownProducer =
     expected === undefined ||
     producerEpoch === NO_EPOCH ||
@@ -138,6 +140,7 @@ export function initProducerId(
     }),
   })
   const given = expected?.producerEpoch
+  // The epochs are exhausted, so the producer continues with a new producer id.
   if (isExhausted(producerEpoch) && (given === undefined || given === producerEpoch)) {
     return begin({
       producerId: nextProducerId(),
@@ -145,9 +148,11 @@ export function initProducerId(
       lastProducerEpoch: given === undefined ? NO_EPOCH : producerEpoch,
     })
   }
+  // A new producer takes over the id, and the higher epoch fences the old one.
   if (given === undefined) {
     return begin({ producerEpoch: producerEpoch + 1, lastProducerEpoch: NO_EPOCH })
   }
+  // The current producer asks for its next epoch, or the id is new.
   if (producerEpoch === NO_EPOCH || given === producerEpoch) {
     return begin({ producerEpoch: producerEpoch + 1, lastProducerEpoch: producerEpoch })
   }
@@ -231,6 +236,10 @@ export function endTransaction(
     : endWithoutBump(current, request, context.now)
 }
 
+/**
+ * Decides an EndTxn request of an older client. A repeated request with the same outcome succeeds
+ * without a change.
+ */
 function endWithoutBump(
   current: Transaction | undefined,
   request: ProducerIdAndEpoch & { readonly outcome: Outcome },
@@ -284,6 +293,10 @@ function endWithBump(
   return { next: { ...prepareWithBump(current, outcome, context), startMs: now } }
 }
 
+/**
+ * Returns the prepared state with the next epoch. If the epochs are exhausted, it also reserves the
+ * producer id that {@link complete} switches to.
+ */
 function prepareWithBump(
   current: Transaction,
   outcome: Outcome,

@@ -101,6 +101,8 @@ export class TransactionVerification {
         let next = 0
         return started.map(({ partition, isAsked, verdict }) => {
           const error = isAsked ? (answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE') : 'NONE'
+          // Tell the log what the coordinator has answered. After a retriable error its
+          // verification stays open.
           if (isAsked && typeof verdict !== 'string') {
             const { producerId, producerEpoch } = producer
             const { log } = partition
@@ -169,6 +171,8 @@ export function askOwnCoordinator(
     }
     const answer = coordinator.verifyPartitions(transactionalId, producer)
     return partitions.map(({ topic, partition }) => {
+      // The answer is either one error for all partitions, or a test of whether a partition is in
+      // the transaction.
       if (typeof answer !== 'function') return answer.error
       return answer(topic, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE'
     })
@@ -186,6 +190,9 @@ export function partitionNumbersByTopic(
   return topics
 }
 
+/**
+ * Calls `next` with the value: at once if it is available, and otherwise when its promise resolves.
+ */
 function after<Value, Next>(
   value: MaybePromise<Value>,
   next: (value: Value) => MaybePromise<Next>,
@@ -203,6 +210,10 @@ interface LogCheck {
   readonly isAsked: boolean
 }
 
+/**
+ * Starts the verification in the log of each append, which decides whether the coordinator must be
+ * asked.
+ */
 function startAll(
   { producerId, producerEpoch }: TransactionalProducer,
   appends: readonly TransactionalAppend[],
