@@ -3,7 +3,6 @@
  * are sent instead of single records.
  */
 import assert from 'node:assert/strict'
-import { highest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../kafka/client/cluster.ts'
 import { newProducer } from '../../kafka/client/producer-id.ts'
 import { partitionsOfTopic } from '../../kafka/client/cluster-partition.ts'
@@ -69,20 +68,24 @@ export async function copyBatches(
       },
     })
     const read = (take: TakeBatch): Promise<boolean> =>
-      reader.read(
-        (batch) => admit(maxTimestampOf(batch), partition)?.then(() => take(batch)) ?? take(batch),
-      )
+      reader.read((batch) => {
+        const time = retentionTimeOf(batch, limit !== undefined)
+        return admit(time, partition)?.then(() => take(batch)) ?? take(batch)
+      })
     return { sender, batches: { read, close: () => reader.close() } }
   })
   await sendInTurns(topic, transfers, { openCount, limit }).finally(flush)
 }
 
 /**
- * Returns the largest timestamp of a batch. It decodes the records if the header lacks it, as with
- * some producers.
+ * Returns the timestamp by which retention judges a batch at the start of a partition. That is the
+ * largest one if the batch stays whole. Otherwise it is that of the first record, because a leader
+ * may give the first part a segment of its own. Some producers leave the largest timestamp out of
+ * the header, and the first one serves then too.
+ * @param isPaced whether a throughput limit may divide the batch
  */
-function maxTimestampOf({ whole, records }: SourceBatch): bigint {
-  let max = whole?.maxTimestamp ?? NO_TIMESTAMP
-  if (max < 0n) for (const { timestamp } of records()) max = highest(max, timestamp)
-  return max
+function retentionTimeOf({ whole, records }: SourceBatch, isPaced: boolean): bigint {
+  if (whole !== undefined && !isPaced && whole.maxTimestamp >= 0n) return whole.maxTimestamp
+  const [first] = records()
+  return first?.timestamp ?? NO_TIMESTAMP
 }

@@ -165,12 +165,13 @@ export class DestinationTopic {
   }
 
   /**
-   * Returns the check of {@link guard} and {@link admit} for batches. A broker keeps a batch for as long as its newest record, so
-   * only the largest timestamp is judged. A topic with a limit of bytes has been checked against the whole input.
+   * Returns the check of {@link guard} and {@link admit} for batches. It judges one timestamp
+   * of each batch, that of a record which protects the others from retention. A topic with a limit of
+   * bytes has been checked against the whole input.
    */
   batchGuard(
     flush: () => Promise<void>,
-  ): (maxTimestamp: bigint, partition: number) => Promise<void> | undefined {
+  ): (timestamp: bigint, partition: number) => Promise<void> | undefined {
     const { mustWait, wait } = this.#gate(flush)
     // Retention keeps a batch if it keeps an older one of the same partition, so most batches need
     // no check.

@@ -129,6 +129,15 @@ test('a replay refuses a range that begins with a record which retention would d
   expect([(await replay(...flags)).exitStatus, await source.values('u')]).toEqual([2, []])
 })
 
+test('a replay refuses a batch that begins with such a record, if --throughput may divide it', async () => {
+  const { source, replay } = await twoClusters()
+  const late = [{ timestamp: 5 }, {}].map((time) => ({ partition: 1, value: 'late', ...time }))
+  await source.broker.seed('t', late)
+  expect(batchesOf(source, 't').at(-1)).toMatchObject({ count: 2 })
+  const flags = ['--partitioner=exported', '--offset=1:earliest', '--last=2', '--throughput=1e9']
+  expect([(await replay(...flags)).exitStatus, await source.values('u')]).toEqual([2, []])
+})
+
 test.each([[[]], [['--offset', '7']], [['--last', '9']], [['--max-records', '9']]])(
   'the printed command continues a copy with %j in a partition that has not had its turn',
   async (flags) => {
