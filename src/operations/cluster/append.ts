@@ -47,7 +47,9 @@ export interface TopicAppendOptions extends Omit<TopicAppenderOptions, 'partitio
 }
 
 export interface ClusterCopyOptions
-  extends TopicAppendOptions, Omit<DestinationOptions, 'survey' | 'check' | 'place'> {
+  extends
+    TopicAppendOptions,
+    Omit<DestinationOptions, 'survey' | 'check' | 'place' | 'wholeBytes'> {
   /**
    * Whether a record that is too large for the topic may be compressed. It is true if the user
    * chose no codec.
@@ -67,6 +69,8 @@ export interface ClusterCopyOptions
   readonly isReplay?: boolean
   /** The same records in their batches, which are sent instead if every record keeps its partition. */
   readonly batches?: BatchFeed | undefined
+  /** Returns the size of those batches, once the input has been read. A dry run has it too. */
+  readonly storedBytes?: (() => number) | undefined
 }
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
@@ -166,7 +170,7 @@ export function copyToCluster(
 
 async function keepsPartitions(
   cluster: Cluster,
-  { name: topic, isNew }: DestinationTopic,
+  { name: topic, isNew }: Pick<DestinationTopic, 'name' | 'isNew'>,
   { chooser, partition }: TopicAppendOptions,
 ): Promise<boolean> {
   if (chooser === undefined || partition !== undefined) return false
@@ -229,11 +233,16 @@ class CopyChecks {
 
   /** Throws as {@link DestinationTopic.check}. */
   run(): Promise<CheckedDestination> {
-    const [topic, { preview }] = [this.#topic, this.#options]
+    const [topic, { preview, storedBytes }] = [this.#topic, this.#options]
     return DestinationTopic.check(this.#cluster, topic, {
       ...this.#options,
       survey: this.#survey,
       check: (configs, plannedPartitions) => this.#checkInput(configs, plannedPartitions),
+      wholeBytes: async () =>
+        storedBytes !== undefined &&
+        (await keepsPartitions(this.#cluster, { name: topic, isNew: false }, this.#options))
+          ? storedBytes()
+          : undefined,
       place:
         preview &&
         ((partitions, onPlaced) =>

@@ -66,6 +66,11 @@ export interface DestinationOptions extends TopicOptions {
    * go to. It is undefined for a pipe.
    */
   readonly place?: ((partitions: number, onPlaced: OnPlaced) => Promise<void>) | undefined
+  /**
+   * Returns the size of the input's batches if an existing topic gets them whole, with their codec.
+   * Otherwise it returns undefined.
+   */
+  readonly wholeBytes: () => Promise<number | undefined>
 }
 
 /** A destination that has passed all checks that are possible without a change. */
@@ -249,16 +254,20 @@ export class DestinationTopic {
   }
 
   async #check(isMissing: boolean): Promise<void> {
-    const { check, place, survey, compressionType } = this.#options
+    const { check, place, survey, compressionType, wholeBytes } = this.#options
     const { described, partitions } = this.#state
     if (partitions !== undefined)
       await check(described?.effective, isMissing ? partitions : undefined)
     // The size limit is not checked for a pipe, which may be endless.
     const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.configs)
     const limits = this.#limits(hasSize ? (partitions ?? Infinity) : Infinity)
+    // The survey counts bytes before compression, but whole batches may be stored as they arrive.
+    const keepsCodec = !this.#state.isNew && this.configs['compression.type'] === 'producer'
+    const stored = limits.judgesSize && keepsCodec ? await wholeBytes() : undefined
+    const bytes = Math.min(survey.bytes, stored ?? Infinity)
     const excess = this.#allowsOldAfterRecent
-      ? limits.findTooMany(survey.bytes)
-      : limits.findExcess(survey)
+      ? limits.findTooMany(bytes)
+      : limits.findExcess({ oldestTime: survey.oldestTime, bytes })
     if (excess !== undefined) throw this.#refusal('no record was sent', excess)
     if (!this.#allowsOldAfterRecent || survey.oldestTime >= limits.oldBefore) return
     const { oldBefore, keeps } = await this.#listPreceding()

@@ -138,6 +138,22 @@ test('a replay refuses a batch that begins with such a record, if --throughput m
   expect([(await replay(...flags)).exitStatus, await source.values('u')]).toEqual([2, []])
 })
 
+// The 100 records have 40 KB, and little more than half of that in zstd.
+test.each<[Config, string[], number]>([
+  [{}, ['--partitioner=exported'], 0],
+  [{}, ['--partitioner=exported', '--dry-run'], 0],
+  [{}, ['--partitioner=murmur2'], 2],
+  [{}, ['--partitioner=exported', '--compression=none'], 2],
+  [{ 'compression.type': 'uncompressed' }, ['--partitioner=exported'], 2],
+  [{ 'retention.bytes': '5000' }, ['--partitioner=exported'], 2],
+])(
+  'retention.bytes counts the stored bytes: %j and %j give status %i',
+  async (to, flags, status) => {
+    const { copy } = await twoClusters({ to: { 'retention.bytes': '15000', ...to } })
+    expect((await copy(...flags)).exitStatus).toBe(status)
+  },
+)
+
 test.each([[[]], [['--offset', '7']], [['--last', '9']], [['--max-records', '9']]])(
   'the printed command continues a copy with %j in a partition that has not had its turn',
   async (flags) => {
